@@ -24,9 +24,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The members of a platform record that show an operator what it would do.
-const SHOWN_MEMBERS: [&str; 14] = [
+const SHOWN_MEMBERS: [&str; 18] = [
     "name",
     "status",
+    "url",
+    "events",
+    "paused_events",
+    "event_pattern",
     "cron",
     "target_type",
     "target_id",
@@ -42,6 +46,7 @@ const SHOWN_MEMBERS: [&str; 14] = [
 ];
 
 /// A stack's policies, a schedule, a run, a task, a firing, a delivery or an approval that a restore has paused.
+/// A migration pauses triggers, webhooks and workflows in the same way.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PausedWork {
     /// `stack_policy`, or the type of the platform's record.
@@ -121,7 +126,10 @@ impl RestoredWork {
     /// # Errors
     /// The store fails.
     pub fn paused(&self) -> BoxFuture<'_, Result<Vec<PausedWork>, ControlError>> {
-        pause_restored(&*self.store, &self.key)
+        Box::pin(async move {
+            let job = Box::new(|tx: &mut dyn DomainTx| Ok(json!(resumable(tx)?)));
+            decoded(self.store.domain(None, None, job).await?)
+        })
     }
 
     /// Resumes or discards the paused work with these ids, or else all of it, in one transaction. Admins only.
@@ -145,7 +153,11 @@ impl RestoredWork {
             let actor = principal.actor.clone();
             let now = self.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                let chosen = chosen(paused(tx)?, ids.as_ref())?;
+                let all = match verdict {
+                    RestoreDecision::Resume => resumable(tx)?,
+                    RestoreDecision::Discard => paused(tx)?,
+                };
+                let chosen = chosen(all, ids.as_ref())?;
                 let audited = permit.record("", json!({}));
                 for work in &chosen {
                     apply_decision(tx, &key, verdict, &actor, work, now)?;
@@ -221,6 +233,18 @@ fn paused(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
     });
     let records = records::paused(tx)?.into_iter().map(PausedWork::of_record);
     Ok(stacks.into_iter().map(PausedWork::of_stack).chain(records).collect())
+}
+
+/// The paused work, and then the webhooks and workflows that can only be resumed.
+fn resumable(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
+    let mut all = paused(tx)?;
+    for object in records::paused_definitions(tx)? {
+        // A webhook is listed already if its audit feed is paused too.
+        if all.iter().all(|work| work.id != object.id) {
+            all.push(PausedWork::of_record(object));
+        }
+    }
+    Ok(all)
 }
 
 /// Narrows the paused work to the given ids, if there are any. Fails for an id that is not among it.

@@ -5,7 +5,7 @@ use crate::definition::TypeEntry;
 use crate::document::{Document, VERSION, effective};
 use crate::marks::PAUSED;
 use crate::node::Node;
-use crate::pause::{ACTS_FROM, MIGRATED, PAUSED_EVENTS, RESTORED};
+use crate::pause::{ACTS_FROM, PAUSED_EVENTS, RESTORED};
 use crate::registry;
 use crate::types::queued::is_unfinished_run;
 use crate::view::iso;
@@ -96,11 +96,11 @@ fn pause_what_never_ran(kind: &str, document: &mut Document) {
     let is_paused = match kind {
         "webhook" => !is_live,
         "workflow" => !acts && has_automation(properties),
-        _ if properties["type"] == "schedule" => !is_live && !system.contains_key(RESTORED),
+        _ if properties["type"] == "schedule" => !is_live,
         _ => !acts && properties["type"] == "event",
     };
     if is_paused {
-        system.insert(MIGRATED.to_owned(), json!(true));
+        system.insert(RESTORED.to_owned(), json!(true));
     }
     if acts {
         return;

@@ -4,10 +4,9 @@ use formwork_core_model::Json;
 use formwork_store_core::StoredObject;
 use serde_json::Map;
 
-/// Marks a schedule or an approval that a restore has paused.
+/// Marks a schedule or an approval that a restore has paused. A migration gives it to a webhook, a trigger or a workflow
+/// that would begin to act.
 pub(crate) const RESTORED: &str = "restored";
-/// Marks a webhook, a trigger or a workflow that a migration has paused, because it would begin to act.
-pub(crate) const MIGRATED: &str = "migrated";
 /// The events that a migration has paused for a webhook, which still gets its others.
 pub(crate) const PAUSED_EVENTS: &str = "paused_events";
 /// The first version of a workflow that may act, if not all may.
@@ -15,7 +14,7 @@ pub(crate) const ACTS_FROM: &str = "acts_from";
 
 /// Whether the object with this system part is paused as a whole.
 pub(crate) fn is_paused(system: &Map<String, Json>) -> bool {
-    system.contains_key(RESTORED) || system.contains_key(MIGRATED)
+    system.contains_key(RESTORED)
 }
 
 /// Whether the webhook or trigger with this system part may act on an event.
@@ -29,12 +28,7 @@ pub(crate) fn acts_at(system: &Map<String, Json>, version: u64) -> bool {
     !is_paused(system) && system.get(ACTS_FROM).and_then(Json::as_u64).unwrap_or(0) <= version
 }
 
-/// Whether a migration has paused an object, or some of its events.
-pub fn is_migrated(object: &StoredObject) -> bool {
-    [MIGRATED, PAUSED_EVENTS].iter().any(|mark| object.doc["system"].get(mark).is_some())
-}
-
-/// Whether an object is a schedule or an approval that a restore has paused.
+/// Whether an object, or some of its events, wait for an operator's decision.
 pub fn is_restored(object: &StoredObject) -> bool {
-    object.doc["system"].get(RESTORED).is_some()
+    [RESTORED, PAUSED_EVENTS].iter().any(|mark| object.doc["system"].get(mark).is_some())
 }

@@ -9,7 +9,6 @@ pub(super) use absent::Agents;
 
 #[cfg(feature = "agents")]
 mod present {
-    use crate::context::{Context, Notice};
     use formwork_agent_runtime::{Runtime, RuntimeParts, jobs};
     use formwork_config::Environment;
     use formwork_control::Control;
@@ -47,10 +46,7 @@ mod present {
         }
 
         /// Processes queued work, and never returns.
-        pub(crate) async fn serve(&self, context: &Context) {
-            if let Some(notice) = jobs::paused_notice(&self.0).await {
-                context.notify(Notice::AgentsPaused(&notice));
-            }
+        pub(crate) async fn serve(&self) {
             self.0.serve().await;
         }
 
@@ -68,7 +64,6 @@ mod present {
 #[cfg(not(feature = "agents"))]
 #[allow(clippy::unused_self, clippy::unused_async, reason = "the same methods as with the feature")]
 mod absent {
-    use crate::context::Context;
     use formwork_control::Control;
     use formwork_core_model::{InstanceKey, OwnerId};
     use formwork_server::ServerOptions;
@@ -91,7 +86,7 @@ mod absent {
             false
         }
 
-        pub(crate) async fn serve(&self, _: &Context) {
+        pub(crate) async fn serve(&self) {
             std::future::pending::<()>().await;
         }
 

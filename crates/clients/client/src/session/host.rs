@@ -390,7 +390,7 @@ impl Host {
             tokio::select! {
                 () = self.keep_recovering() => {}
                 () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
-                () = Box::pin(self.agents.serve(&self.context)) => {}
+                () = Box::pin(self.agents.serve()) => {}
             }
             // Only a rotated key ends the work. The server stays up, so that clients and readiness probes learn why.
             tracing::error!(

@@ -15,15 +15,16 @@ use std::time::Duration;
 pub use formwork_control::PausedWork;
 
 /// Each kind of paused work, with its name for one and for several.
-const KINDS: [(&str, &str, &str); 10] = [
+const KINDS: [(&str, &str, &str); 11] = [
     (PausedWork::STACK_POLICY, "stack with policies", "stacks with policies"),
-    ("trigger", "schedule", "schedules"),
+    ("trigger", "trigger", "triggers"),
     ("trigger_firing", "trigger firing", "trigger firings"),
     ("orchestration_run", "orchestration run", "orchestration runs"),
     ("eval_run", "eval run", "eval runs"),
     ("task", "task", "tasks"),
     ("document", "document ingestion", "document ingestions"),
-    ("webhook", "audit feed", "audit feeds"),
+    ("webhook", "webhook", "webhooks"),
+    ("workflow", "workflow", "workflows"),
     ("webhook_delivery", "webhook delivery", "webhook deliveries"),
     ("approval", "approval", "approvals"),
 ];
@@ -45,7 +46,7 @@ pub fn pause<'a>(
     })
 }
 
-/// Counts paused work by kind, such as "2 schedules, 1 eval run".
+/// Counts paused work by kind, such as "2 triggers, 1 eval run".
 pub fn summary(paused: &[PausedWork]) -> String {
     let counted = |(kind, one, several): &(&str, &str, &str)| match paused
         .iter()
@@ -78,14 +79,14 @@ pub(super) async fn announce(
     }
     drop(std::fs::write(marker(settings), ""));
     context.notify(Notice::AgentsPaused(&format!(
-        "paused since a restore: {}. Run `formwork list-paused-automation`, then `resume-automation` or \
-         `discard-automation`.",
+        "paused since a restore or an upgrade: {}. Run `formwork list-paused-automation`, then \
+         `resume-automation` or `discard-automation`.",
         summary(&paused)
     )));
     Ok(())
 }
 
-/// Asks the directory's agent how much work is still paused since a restore. `None` if there is none, or no answer.
+/// Asks the directory's agent how much work is still paused. `None` if there is none, or no answer.
 pub fn count_of_agent(settings: &Settings) -> BoxFuture<'_, Option<usize>> {
     Box::pin(async move {
         if !marker(settings).exists() {
@@ -95,7 +96,7 @@ pub fn count_of_agent(settings: &Settings) -> BoxFuture<'_, Option<usize>> {
             .with_bearer(settings.data_dir.existing_admin_token().ok()?)
             .with_timeout(Some(LIST_TIMEOUT));
         let body = client.request(HttpMethod::Get, "/automation/paused", &[], None).await.ok()?.body?;
-        let count = body["paused"].as_array()?.iter().filter(|work| work["paused_by"] == "restore").count();
+        let count = body["paused"].as_array()?.len();
         (count > 0).then_some(count)
     })
 }
@@ -105,13 +106,13 @@ mod tests {
     use super::{PausedWork, summary};
 
     #[test]
-    fn tasks_ingestions_and_audit_feeds_are_counted() {
+    fn tasks_ingestions_and_webhooks_are_counted() {
         let paused = ["task", "webhook", "task", "document", "trigger"].map(|kind| PausedWork {
             kind: kind.to_owned(),
             id: String::new(),
             project_id: None,
             details: serde_json::Map::new(),
         });
-        assert_eq!(summary(&paused), "1 schedule, 2 tasks, 1 document ingestion, 1 audit feed");
+        assert_eq!(summary(&paused), "1 trigger, 2 tasks, 1 document ingestion, 1 webhook");
     }
 }

@@ -3,7 +3,6 @@
 
 pub mod audit_feed;
 pub mod notifications;
-mod paused;
 pub mod restored;
 pub mod runs;
 pub mod tasks;
@@ -13,8 +12,6 @@ pub use crate::automation::events::{Event, has_queued_deliveries};
 pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring};
 pub use crate::automation::lifecycle::MESSAGE;
 pub use crate::automation::queue;
-pub use crate::pause::is_migrated;
-pub use paused::{pausable, resume};
 
 use crate::automation::{events, schedule::schedule};
 use crate::document::Document;

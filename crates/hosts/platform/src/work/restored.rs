@@ -1,15 +1,14 @@
 //! Pauses the work that a restored backup holds, and resumes or discards it.
 //!
 //! The original may have finished or cancelled that work after the backup. The pause is part of each record or of its
-//! queue entry, so it ends when the record is cancelled or deleted.
+//! queue entry, so it ends when the record is cancelled or deleted. A migration sets the same marks.
 
-use super::audit_feed;
-use super::paused::resume as resume_schedule;
+use super::{audit_feed, reschedule};
 use crate::automation::queue::{self, Entry, Kind};
 use crate::caller::CallerKind;
 use crate::definition::Act;
 use crate::marks::{PAUSED, RUNNING, marked};
-use crate::pause::RESTORED;
+use crate::pause::{ACTS_FROM, PAUSED_EVENTS, RESTORED};
 use crate::records;
 use crate::registry;
 use crate::rewrite::{clear, rewrite};
@@ -61,17 +60,21 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
     Ok(())
 }
 
-/// The records that are paused: schedules, then queued work, then approvals.
+/// The marked objects of a type.
+fn marked_objects(tx: &mut dyn DomainTx, type_name: &str) -> Result<Vec<StoredObject>, DomainError> {
+    Ok(tx.list(&ListQuery::of_type(type_name))?.items.into_iter().filter(is_marked).collect())
+}
+
+/// The paused webhooks and workflows. They have no work that could be discarded, so they can only be resumed.
+pub fn paused_definitions(tx: &mut dyn DomainTx) -> Result<Vec<StoredObject>, DomainError> {
+    let mut all = marked_objects(tx, "webhook")?;
+    all.extend(marked_objects(tx, "workflow")?);
+    Ok(all)
+}
+
+/// The other records that are paused: triggers, then queued work, then approvals.
 pub fn paused(tx: &mut dyn DomainTx) -> Result<Vec<StoredObject>, DomainError> {
-    let triggers = ListQuery {
-        type_name: "trigger".to_owned(),
-        projects: Vec::new(),
-        linked: None,
-        limit: usize::MAX,
-        offset: 0,
-    };
-    let mut all = tx.list(&triggers)?.items;
-    all.retain(is_marked);
+    let mut all = marked_objects(tx, "trigger")?;
     for entry in queue::paused(tx)? {
         all.extend(tx.get(&entry.record)?);
     }
@@ -79,22 +82,30 @@ pub fn paused(tx: &mut dyn DomainTx) -> Result<Vec<StoredObject>, DomainError> {
     Ok(all)
 }
 
-/// Lets a paused record go on. A schedule does not make up for the times that it has missed.
+/// Lets a paused record go on. Events and times that have passed meanwhile are not made up for.
 pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), DomainError> {
     if let Some(entry) = queue::get(tx, id)? {
-        return queue::write(tx, &Entry { paused: false, ..entry });
+        queue::write(tx, &Entry { paused: false, ..entry })?;
     }
     match tx.get(id)?.filter(is_marked) {
-        Some(trigger) if trigger.type_name == "trigger" => resume_schedule(tx, key, &trigger),
-        Some(approval) => rewrite(tx, registry::catalog(), key, &approval, |document| {
-            document.system.shift_remove(RESTORED);
-        })
-        .map(drop),
+        Some(object) => unmark(tx, key, &object),
         None => Ok(()),
     }
 }
 
-/// Ends a paused record without running it, and without an event. A schedule becomes inactive.
+/// Removes the marks of a pause from an object, and queues its next work.
+fn unmark(tx: &mut dyn DomainTx, key: &InstanceKey, object: &StoredObject) -> Result<(), DomainError> {
+    let object = rewrite(tx, registry::catalog(), key, object, |document| {
+        document.system.retain(|name, _| ![ACTS_FROM, PAUSED_EVENTS, RESTORED].contains(&name.as_str()));
+    })?;
+    match object.type_name.as_str() {
+        "trigger" => reschedule(tx, key, &object),
+        "webhook" => audit_feed::restart(tx, key, &object),
+        _ => Ok(()),
+    }
+}
+
+/// Ends a paused record without running it, and without an event. A trigger becomes inactive.
 pub fn discard(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -151,7 +162,7 @@ pub fn discard(
     .map(drop)
 }
 
-/// Discards a paused schedule, which becomes inactive, or a paused approval, which expires.
+/// Discards a paused trigger, which becomes inactive, or a paused approval, which expires.
 fn discard_marked(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -167,8 +178,8 @@ fn discard_marked(
             clear(document, "active");
             document.properties["active"] = json!(false);
         })?;
-        // This removes the mark of the restore. An inactive trigger is not queued.
-        return resume_schedule(tx, key, &inactive);
+        // An inactive trigger is not queued.
+        return unmark(tx, key, &inactive);
     }
     rewrite(tx, registry::catalog(), key, object, |document| {
         document.properties["status"] = json!("expired");

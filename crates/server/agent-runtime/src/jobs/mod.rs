@@ -22,7 +22,6 @@ mod triggers;
 mod worker;
 
 pub use listener::Listener;
-pub use paused::paused_notice;
 pub(crate) use runs::{approval_decided as wake_run, go_on as continue_run};
 pub use worker::send_due_deliveries;
 pub(crate) use worker::serve;

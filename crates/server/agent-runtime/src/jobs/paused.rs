@@ -1,8 +1,7 @@
 //! The routes of work that is paused until an operator resumes it.
 //!
-//! After an upgrade, that is the webhooks, triggers and workflows that an earlier release stored and did not run, and
-//! whoever may change one may resume it.
-//! After a restore, it is the work that the backup held, and only an admin decides on it.
+//! That is the work that a restored backup held, or the automation that a migration has paused. Only an admin decides on
+//! it. Whoever may move a task may start the action that a paused workflow has held back.
 
 use super::tasks;
 use crate::route::{Call, Reply, Route};
@@ -10,27 +9,11 @@ use crate::{Caller, Error, Permit, Record, Result, Runtime};
 use formwork_control::{PausedWork, RestoreDecision};
 use formwork_http::Method;
 use formwork_model::Json;
-use formwork_platform::{RestRoute, work};
-use formwork_store_core::ListQuery;
+use formwork_platform::work;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// The members of a paused object that show an operator what it would do.
-const SHOWN: [&str; 11] = [
-    "id",
-    "project_id",
-    "name",
-    "url",
-    "events",
-    "paused_events",
-    "cron",
-    "event_pattern",
-    "target_type",
-    "target_id",
-    "active",
-];
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -70,67 +53,19 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-/// The notice for the start of an agent process, if an upgrade has paused anything.
-pub async fn paused_notice(runtime: &Runtime) -> Option<String> {
-    let paused = all_paused(runtime).await.ok().filter(|paused| !paused.is_empty())?;
-    let kinds = paused.chunk_by(|(one, _), (other, _)| one.type_name == other.type_name);
-    let counts: Vec<_> =
-        kinds.map(|kind| format!("{} {}(s)", kind.len(), kind[0].1.type_name.replace('_', " "))).collect();
-    Some(format!(
-        "An earlier version deployed automation that it did not run, which is paused: {}. Run `formwork \
-         list-paused-automation` to see it and `formwork resume-automation` to start it.",
-        counts.join(", ")
-    ))
-}
-
-/// Lists the records in all projects that an upgrade has paused, each with the REST route of its type.
-async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute)>> {
-    let mut paused = Vec::new();
-    for route in work::pausable().collect::<Vec<_>>() {
-        let all = runtime.reader.objects(&ListQuery::of_type(route.type_name)).await?.items;
-        let found = all.into_iter().filter(work::is_migrated).filter_map(Record::of);
-        paused.extend(found.map(|record| (record, route)));
-    }
-    Ok(paused)
-}
-
-/// The records paused by an upgrade that the caller may read, each with the permission that resuming it needs.
-async fn visible(runtime: &Runtime, caller: &Caller) -> Result<Vec<(Record, String)>> {
-    let paused = all_paused(runtime).await?.into_iter();
-    Ok(paused
-        .filter(|(record, route)| caller.may(&route.permission(route.get), record))
-        .filter_map(|(record, route)| Some((record, route.permission(route.update?))))
-        .collect())
-}
-
-/// The response entry for a record that an upgrade paused.
-fn summary(record: &Record) -> Result<Json> {
-    let shown = record.shown()?;
-    let mut summary = json!({ "type": record.type_name, "paused_by": "upgrade" });
-    for name in SHOWN {
-        if let Some(value) = shown.get(name) {
-            summary[name] = value.clone();
-        }
-    }
-    Ok(summary)
-}
-
-/// The response entry for work that a restore paused.
-fn restored_summary(work: &PausedWork) -> Json {
+/// The response entry for paused work.
+fn summary(work: &PausedWork) -> Json {
     let mut summary = json!(work);
     summary["paused_by"] = json!("restore");
     summary
 }
 
-/// Lists paused work. Only an admin sees the work that a restore paused.
+/// Lists paused work. Only an admin sees it.
 async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let mut paused = Vec::new();
     if caller.principal.is_admin() {
-        paused.extend(runtime.control.restored_work().paused().await?.iter().map(restored_summary));
-    }
-    for (record, _) in visible(&runtime, &caller).await? {
-        paused.push(summary(&record)?);
+        paused.extend(runtime.control.restored_work().paused().await?.iter().map(summary));
     }
     Ok(Reply::Json(200, json!({ "paused": paused })))
 }
@@ -160,58 +95,30 @@ async fn held_tasks(
     Ok(held)
 }
 
-/// Resumes the named work, or all that the caller can see. Nothing resumes unless every id is known and permitted.
+/// Resumes the named work, or all of it. Nothing resumes unless every id is known and permitted.
 async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
-    let mut paused = visible(&runtime, &caller).await?;
-    // Ids paused by an upgrade and held tasks are taken out of `others`. The remaining ids must be restored work.
-    let mut others = call.body::<Choice>()?.ids;
+    let mut ids = call.body::<Choice>()?.ids;
     let mut held = Vec::new();
-    if let Some(ids) = &mut others {
-        paused.retain(|(record, _)| ids.remove(&record.id));
+    if let Some(ids) = &mut ids {
         held = held_tasks(&runtime, &caller, ids).await?;
     }
-    let is_restored = !runtime.control.restored_work().paused().await?.is_empty();
-    let means_restored = match others.as_ref().map(BTreeSet::first) {
-        Some(Some(unknown)) if !is_restored => {
-            return Err(Error::not_found("paused automation", unknown));
-        }
-        Some(other) => other.is_some(),
-        // A caller who could resume nothing is refused, and does not get an empty success.
-        None => is_restored && (caller.principal.is_admin() || paused.is_empty()),
-    };
-    // Authorise everything before resuming anything.
-    let mut permitted = Vec::new();
-    for (record, action) in paused {
-        permitted.push((runtime.authorise(&caller, &action, &record).await?, record));
-    }
     let mut resumed = Vec::new();
-    if means_restored {
-        let work = runtime
-            .control
-            .restored_work()
-            .decide(&caller.principal, RestoreDecision::Resume, others)
-            .await?;
-        resumed.extend(work.iter().map(restored_summary));
+    if ids.as_ref().is_none_or(|ids| !ids.is_empty()) {
+        let work =
+            runtime.control.restored_work().decide(&caller.principal, RestoreDecision::Resume, ids).await?;
+        resumed.extend(work.iter().map(summary));
         runtime.wake.notify_one();
     }
     let resumed = runtime.write(move |tx| {
-        // Each record is read again, since another request may have resumed it.
-        for (permit, seen) in permitted {
-            let record = tx.find(&seen.project, &seen.type_name, &seen.id)?;
-            if let Some(record) = record.filter(|record| work::is_migrated(record)) {
-                work::resume(tx.raw, tx.key, &record)?;
-                tx.audit(permit)?;
-                resumed.push(summary(&record)?);
-            }
-        }
+        // Each task is read again, since another request may have started its action.
         for (permit, seen) in held {
             let task = tx.find(&seen.project, &seen.type_name, &seen.id)?;
             if let Some(task) = task.filter(|task| work::tasks::is_held(task)) {
                 work::tasks::start_held(tx.raw, tx.key, &task, json!(tasks::kept(&caller, &task.project)))?;
                 tx.audit(permit)?;
                 tx.wake();
-                resumed.push(summary(&task)?);
+                resumed.push(json!({ "type": task.type_name, "id": task.id, "project_id": task.project }));
             }
         }
         Ok(resumed)
@@ -228,5 +135,5 @@ async fn discard(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }
     let work =
         runtime.control.restored_work().decide(&caller.principal, RestoreDecision::Discard, ids).await?;
-    Ok(Reply::Json(200, json!({ "discarded": work.iter().map(restored_summary).collect::<Json>() })))
+    Ok(Reply::Json(200, json!({ "discarded": work.iter().map(summary).collect::<Json>() })))
 }

@@ -146,11 +146,12 @@ async fn an_upgrade_starts_nothing_until_it_is_resumed() {
     world.take_up_work();
     world.run_reaches(&world.start_run(&orchestration, Json::Null, false).await, "succeeded").await;
     assert_eq!(world.get("/webhook-deliveries").await["total"], 0);
-    let notice = formwork_agent_runtime::jobs::paused_notice(&world.runtime).await.expect("a notice");
-    assert!(notice.contains("is paused: 1 webhook(s), 1 trigger(s)."), "{notice}");
+    let listed = world.get("/automation/paused").await;
+    assert_eq!([&listed["paused"][0]["id"], &listed["paused"][1]["id"]], [&json!(trigger), &hook["id"]]);
+    world.post("/automation/discard", json!({ "ids": [hook["id"]] })).await.refused(404, "RESOURCE_NOT_FOUND");
 
     let (reader, _) = world.keyed(&["webhooks:GetWebhook"]).await;
-    assert_eq!(reader.get("/automation/paused").await["paused"][0]["id"], hook["id"]);
+    assert_eq!(reader.get("/automation/paused").await, json!({ "paused": [] }));
     reader.post("/automation/resume", json!({})).await.refused(403, "FORBIDDEN");
     assert_eq!(
         world.post("/automation/resume", json!({})).await.ok()["resumed"].as_array().map(Vec::len),

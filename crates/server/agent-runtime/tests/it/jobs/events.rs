@@ -309,7 +309,7 @@ async fn what_was_inert_stays_paused_after_an_upgrade() {
 
     let resumed = world.post("/automation/resume", json!({})).await.ok();
     let resumed: Vec<_> = resumed["resumed"].as_array().expect("a list").iter().map(id_of).collect();
-    assert_eq!(resumed, [&hook, &trigger, &workflow]);
+    assert_eq!(resumed, [&trigger, &hook, &workflow]);
     world.document().await;
     world.firings(&trigger, 1).await;
     world.reaches(&world.working(&workflow, json!({})).await, "done").await;
