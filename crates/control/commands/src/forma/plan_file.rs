@@ -313,10 +313,7 @@ impl Formae {
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
             clearance.authorise(rest.effects).await?;
-            self.pipeline
-                .versions
-                .restore_plan(&public.plan, inputs.versions.as_ref(), &inputs.provider_versions)
-                .await?;
+            self.pipeline.assessor.restore_versions(&public.plan, &inputs).await?;
             self.stacks.sign_policies(clearance, &project, &mut inputs.records).await?;
             self.projects.check_project_exists(&project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.

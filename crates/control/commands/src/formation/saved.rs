@@ -330,10 +330,7 @@ impl Formations {
             let clearance =
                 self.authorise(principal, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
-            self.pipeline
-                .versions
-                .restore_plan(&saved.plan, inputs.versions.as_ref(), &inputs.provider_versions)
-                .await?;
+            self.pipeline.assessor.restore_versions(&saved.plan, &inputs).await?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);

@@ -1,4 +1,6 @@
 //! The stored form of a prepared plan, for plan files and for the saved plans of templates.
+//!
+//! It is sealed, so no migration converts it. This file is the one reader of the forms that earlier releases saved.
 
 use crate::assess::{Assessor, Preview, ShownPlan};
 use crate::locate::displacement::TargetConsent;
@@ -149,6 +151,19 @@ impl Assessor {
             target_consent,
         };
         Ok((shown, inputs, handover.stored_with(&secrets)))
+    }
+
+    /// Makes the request use the versions of providers that a plan was made with. One of an earlier release has only the
+    /// text of their builds.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn restore_versions(&self, plan: &Plan, inputs: &SavedInputs) -> Result<(), ControlError> {
+        let saved = inputs.versions.clone().unwrap_or_else(|| {
+            let stacks = plan.stacks.iter().map(|stack| stack.id.clone()).collect();
+            self.engine.versions().saved_as_builds(&inputs.provider_versions, stacks)
+        });
+        self.versions.restore(Some(&saved)).await
     }
 
     /// The options of a request that applies a plan, which was saved at the time `created_at`.

@@ -69,23 +69,6 @@ impl VersionKeeper {
         }
     }
 
-    /// [`restore`](Self::restore), for a plan. One of an earlier release has only the text of its providers' builds.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn restore_plan(
-        &self,
-        plan: &Plan,
-        saved: Option<&SavedVersions>,
-        builds: &str,
-    ) -> Result<(), ControlError> {
-        let saved = saved.cloned().unwrap_or_else(|| {
-            let stacks = plan.stacks.iter().map(|stack| stack.id.clone()).collect();
-            self.versions().saved_as_builds(builds, stacks)
-        });
-        self.restore(Some(&saved)).await
-    }
-
     /// The request's version of each of these plugins that is a provider with several installed versions.
     pub fn chosen_among_several(&self, plugins: &[String]) -> ProviderVersions {
         let providers = self.versions().providers().iter();
