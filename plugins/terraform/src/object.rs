@@ -63,9 +63,6 @@ pub(crate) struct Notes {
     /// Whether it is a setting of another object, and its create may have overwritten an earlier value.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_have_replaced: bool,
-    /// Whether a lookup has found that value. Only earlier releases let such a create go on.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_replaced: bool,
     /// When an object with a lifetime was created, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) created_at: Option<i64>,

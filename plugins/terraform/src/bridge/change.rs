@@ -226,7 +226,6 @@ impl Bridge {
                 Notes { sent, token, taken_over_in, maybe_taken_over_in, ..declared.notes(&object.state) };
             object.notes.created_at = prior.notes.created_at;
             object.notes.may_have_replaced = prior.notes.may_have_replaced;
-            object.notes.has_replaced = prior.notes.has_replaced;
             note_read_forms(&session, &planned, Some(&prior), &mut object).await;
             return Ok(succeeded(&session, Operation::Update, native_id, &object));
         }

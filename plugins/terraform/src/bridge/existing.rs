@@ -452,8 +452,6 @@ pub(super) fn with_takeover(mut properties: Json, object: &Object) -> Json {
         }
     } else if object.notes.maybe_taken_over_in.is_some() {
         properties[EXISTED] = "unknown".into();
-    } else if object.notes.has_replaced {
-        properties[REPLACED] = true.into();
     } else if object.notes.may_have_replaced {
         properties[REPLACED] = "unknown".into();
     }

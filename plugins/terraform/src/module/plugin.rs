@@ -10,7 +10,7 @@ use super::journal::Journal;
 use super::messages::is_failed_check;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
-use super::root::{Module, working_directory};
+use super::root::working_directory;
 use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::{CallState, public_texts};
 use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
@@ -200,19 +200,10 @@ impl Runner {
 
     /// Names the files that have changed since a call last ran.
     fn edited_files(&self, resolved: &ResolvedCall, call: &Call) -> Option<String> {
-        let mut before = resolved.stored.files.clone();
-        if let Some(old) = &resolved.stored.call {
-            if old.checksum().ok() == call.checksum().ok() {
-                return None;
-            }
-            // Earlier releases stored no digests.
-            if before.is_empty()
-                && let Ok(module) = Module::open(&self.0.modules, None, old)
-            {
-                before = edited_files::digests(&module);
-            }
+        if resolved.stored.call.as_ref().is_some_and(|old| old.checksum().ok() == call.checksum().ok()) {
+            return None;
         }
-        edited_files::describe(&self.module(resolved, call).ok()?, &before)
+        edited_files::describe(&self.module(resolved, call).ok()?, &resolved.stored.files)
     }
 
     /// A call's state after its objects were read, and the addresses of those that nobody has deleted: expired ones, and

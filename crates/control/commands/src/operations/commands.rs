@@ -6,7 +6,7 @@ use crate::selection::{SelectedOperations, check_operation_environment};
 use formwork_access::actors::source;
 use formwork_access::authorise;
 use formwork_core_model::{
-    Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
+    Action, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
     OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName,
 };
 use formwork_deploy::shared::history::state_edit::StateEdit;
@@ -293,16 +293,10 @@ impl Operations {
     /// The state of a command. A running one's record does not show whether it was asked to stop.
     async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
         let state = CommandState::of(record);
-        if state != CommandState::InProgress {
-            return Ok(state);
-        }
-        if self.reader.cancel_request(&record.id).await?.is_some() {
+        if state == CommandState::InProgress && self.reader.cancel_request(&record.id).await?.is_some() {
             return Ok(CommandState::Canceling);
         }
-        // An older version wrote the request only into the journal.
-        let journal = self.reader.journal(&record.id).await?;
-        let asked = journal.iter().any(|line| matches!(line.entry, Entry::CancelRequested { .. }));
-        Ok(if asked { CommandState::Canceling } else { state })
+        Ok(state)
     }
 
     /// Asks the selected running commands to stop. Returns their ids.

@@ -7,7 +7,7 @@ pub fn owner_id(directory: &str, pid: u32, since: i64, host: &str) -> OwnerId {
     OwnerId::from(format!("{directory}/{pid}@{since} {host}"))
 }
 
-/// The host and the process of an owner, for people. The ids of older versions have no host, and are shown whole.
+/// The host and the process of an owner, for people. An id without a host is shown whole.
 pub fn server_of(owner: &OwnerId) -> String {
     let parts = || {
         let (process, host) = owner.as_str().split_once(' ')?;

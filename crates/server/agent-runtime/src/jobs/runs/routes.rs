@@ -178,7 +178,7 @@ async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, wait_for_run(&runtime, &answered.await?).await?.shown()?))
 }
 
-/// Waits for a run. One that an earlier release left `queued` is started, as the caller.
+/// Waits for a run. One that a server without the runtime of agents left `queued` is started, as the caller.
 async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let run = named_run(&runtime, &caller, call.id(0)).await?;
