@@ -171,7 +171,15 @@ impl From<StoredDiagnostic> for Diagnostic {
         let precise_code = precise_code.as_deref().or(noted).and_then(ErrorCode::parse);
         notes.retain(|note| !note.starts_with(PRECISE_CODE_NOTE));
         let plain = Self::new(severity, code, path, String::new());
-        Self { precise_code: plain.precise_code.or(precise_code), message, place, hint, notes, related, ..plain }
+        Self {
+            precise_code: plain.precise_code.or(precise_code),
+            message,
+            place,
+            hint,
+            notes,
+            related,
+            ..plain
+        }
     }
 }
 

@@ -235,7 +235,11 @@ impl From<RowFields> for RowMetadata {
         let RowFields { annotations, texts_digest, files, first_target, is_provisional, .. } = fields;
         let ignore_changes = fields.ignore_changes.iter().filter_map(|text| text.parse().ok()).collect();
         let lifecycle = Lifecycle::new(fields.depends_on, ignore_changes);
-        Self { declared: Metadata { annotations, lifecycle, texts_digest, files }, first_target, is_provisional }
+        Self {
+            declared: Metadata { annotations, lifecycle, texts_digest, files },
+            first_target,
+            is_provisional,
+        }
     }
 }
 

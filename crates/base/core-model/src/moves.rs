@@ -4,8 +4,7 @@
 //! target are the new ones.
 
 use crate::{
-    Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, Step, Stored,
-    TargetRev,
+    Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, Step, Stored, TargetRev,
 };
 
 const STACK: &str = "stack";

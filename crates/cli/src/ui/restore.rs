@@ -13,7 +13,7 @@ pub(crate) fn render(report: &RestoreReport) -> String {
     let is_all_read = restored.iter().all(|resource| resource.not_checked.is_empty());
     let state =
         if others.iter().all(|resource| resource.outcome == "not_checked") { "checked" } else { "restored" };
-    let has_lasting_effect = restored.iter().any(|resource| resource.has_lasting_effect());
+    let has_lasting_effect = restored.iter().any(|resource| resource.lasting_effect);
     let verdict = match others.len() {
         0 if report.status == "restored" && has_lasting_effect => {
             "restore: everything is restored, except the effects that are marked \"not undone\"".to_owned()

@@ -66,25 +66,4 @@ impl RestoredResource {
     pub fn is_restored(&self) -> bool {
         matches!(self.outcome.as_str(), "restored" | "deleted" | "released")
     }
-
-    /// Whether an effect of the apply lasts. The reports of release 0.4.0 and earlier say so only in their reason.
-    pub fn has_lasting_effect(&self) -> bool {
-        self.lasting_effect || self.reason.as_ref().is_some_and(|reason| reason.contains("not undone: "))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::RestoredResource;
-
-    #[test]
-    fn a_lasting_effect_is_read_from_its_field_or_from_a_released_reason() {
-        let with_reason = |reason: &str| RestoredResource {
-            reason: Some(reason.to_owned()),
-            ..RestoredResource::default()
-        };
-        assert!(RestoredResource { lasting_effect: true, ..with_reason("a hook ran") }.has_lasting_effect());
-        assert!(with_reason("not undone: a hook ran").has_lasting_effect());
-        assert!(!with_reason("its new safeguard stays").has_lasting_effect());
-    }
 }

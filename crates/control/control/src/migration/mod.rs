@@ -3,13 +3,16 @@
 //! Plans are hashed, so they are not rewritten, and neither are the journals and history entries that belong to them.
 
 mod patches;
+mod restore_reports;
 mod reviews;
+mod tasks;
 
 use formwork_core_model::setting_names::is_in_address;
 use formwork_core_model::{InstanceKey, Json, Row, StoredLeaf, digest_of};
+use formwork_deploy::shared::restore::ReportDoc;
 use formwork_deploy::shared::secrets::clear_credentials;
 use formwork_store_core::backend::{StoreResult, Tables};
-use formwork_store_core::{Conversion, REVIEW_TYPE, STACK_TYPE, StoredObject};
+use formwork_store_core::{Conversion, REVIEW_TYPE, Record as _, STACK_TYPE, StoredObject};
 
 const DISPLACEMENTS: &str = "target_displacements";
 /// The note that runs were indexed, which they now always are.
@@ -21,7 +24,7 @@ pub struct Migration;
 
 impl Conversion for Migration {
     fn object_types(&self) -> Vec<&'static str> {
-        let own = [REVIEW_TYPE, STACK_TYPE, DISPLACEMENTS, RUN_INDEX];
+        let own = [REVIEW_TYPE, STACK_TYPE, DISPLACEMENTS, RUN_INDEX, ReportDoc::TYPE, tasks::TYPE];
         own.into_iter().chain(formwork_platform::migration::TYPES).collect()
     }
 
@@ -33,6 +36,8 @@ impl Conversion for Migration {
     ) -> StoreResult<()> {
         let doc = match object.type_name.as_str() {
             REVIEW_TYPE => reviews::converted(tables, &object)?,
+            ReportDoc::TYPE => restore_reports::converted(object.doc.clone()),
+            tasks::TYPE => tasks::converted(tables, &object)?,
             DISPLACEMENTS => displacements_of_places(object.doc.clone()),
             STACK_TYPE => return patches::mark_added_objects(tables, &object.id.as_str().into()),
             RUN_INDEX => return tables.delete_object(&object.id).map(drop),

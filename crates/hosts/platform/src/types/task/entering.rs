@@ -70,7 +70,7 @@ pub(crate) fn place(
     }
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     task_state.placement =
-        Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });
+        Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() };
     let task = enter(tx, catalog, key, task, task_state, &machine, state, by)?;
     announce(tx, catalog, key, &task, "created", json!({}))?;
     if machine.is_terminal(state) {

@@ -107,7 +107,7 @@ pub enum Principal {
 }
 
 /// How a task began.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     /// Its first state.
     pub state: String,
@@ -117,7 +117,7 @@ pub struct Placement {
     pub principal_id: Option<ActorId>,
 }
 
-/// The system part of a task. Earlier versions wrote only the first five members.
+/// The system part of a task. A member that is missing has its default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskState {
@@ -132,7 +132,7 @@ pub struct TaskState {
     /// Why the state's action did not run or failed, or null.
     pub automation_error: Json,
     /// How it began.
-    pub placement: Option<Placement>,
+    pub placement: Placement,
     /// When it entered its state.
     pub entered_state_at: Option<String>,
     /// How many states it has entered.

@@ -194,15 +194,11 @@ async fn history(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid(message));
     }
     let mut shown = entries.iter().map(Record::shown).collect::<Result<Vec<_>>>()?;
-    let TaskState { placement, state, .. } = TaskState::of(&task)?;
-    // An earlier version did not store how a task began.
-    let first = shown.first().map_or(json!(state), |entry| entry["from_state"].clone());
-    let (first, kind, id) = placement
-        .map_or((first, None, None), |start| (json!(start.state), start.principal_kind, start.principal_id));
+    let start = TaskState::of(&task)?.placement;
     let created = json!({
-        "id": task.id, "task_id": task.id, "transition": null, "from_state": null, "to_state": first,
-        "principal_kind": kind, "principal_id": id, "generation_id": null, "orchestration_run_id": null,
-        "tool_id": null, "note": null, "created_at": iso(task.created_at),
+        "id": task.id, "task_id": task.id, "transition": null, "from_state": null, "to_state": start.state,
+        "principal_kind": start.principal_kind, "principal_id": start.principal_id, "generation_id": null,
+        "orchestration_run_id": null, "tool_id": null, "note": null, "created_at": iso(task.created_at),
     });
     shown.insert(0, created);
     Ok(Reply::Json(200, shown.into()))

@@ -148,7 +148,10 @@ async fn an_upgrade_starts_nothing_until_it_is_resumed() {
     assert_eq!(world.get("/webhook-deliveries").await["total"], 0);
     let listed = world.get("/automation/paused").await;
     assert_eq!([&listed["paused"][0]["id"], &listed["paused"][1]["id"]], [&json!(trigger), &hook["id"]]);
-    world.post("/automation/discard", json!({ "ids": [hook["id"]] })).await.refused(404, "RESOURCE_NOT_FOUND");
+    world
+        .post("/automation/discard", json!({ "ids": [hook["id"]] }))
+        .await
+        .refused(404, "RESOURCE_NOT_FOUND");
 
     let (reader, _) = world.keyed(&["webhooks:GetWebhook"]).await;
     assert_eq!(reader.get("/automation/paused").await, json!({ "paused": [] }));
