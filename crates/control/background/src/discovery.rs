@@ -9,8 +9,8 @@ use formwork_access::actors::system_principal;
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::forma::state::reaped::ReapedTargets;
-use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
+use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::unmanaged::{UnmanagedDoc, records, withhold_content};
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
     ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp,
@@ -142,7 +142,7 @@ impl Discovery {
             let mut closed = clearance.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(
-                    formwork_commands::selection::targets_of_others(&*self.reader, principal, &project)
+                    formwork_commands::records::selection::targets_of_others(&*self.reader, principal, &project)
                         .await?,
                 );
             }

@@ -1,6 +1,6 @@
 //! Chooses the types that a discovery scans, and accounts for the others.
 
-use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
+use formwork_commands::records::unmanaged::UnmanagedDoc;
 use formwork_core_model::{Suggest, TypeName};
 use formwork_engine::{Discoveries, Unsupported};
 use formwork_rules::Wildcards;

@@ -3,7 +3,7 @@
 //!
 //! The *instance key* encrypts all secrets in the store.
 
-use formwork_commands::forma::restore::{RestoreDeletes, Restorer};
+use formwork_commands::undo::restore::{RestoreDeletes, Restorer};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, OwnerId};
 use formwork_deploy::shared::history::interrupted::{InterruptedOperation, PendingRollback};

@@ -2,7 +2,7 @@
 //!
 //! One target's root may be inside another's.
 
-use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
+use formwork_commands::records::unmanaged::UnmanagedDoc;
 use formwork_deploy::shared::roots::Root;
 use std::path::PathBuf;
 

@@ -3,9 +3,9 @@
 use crate::watched_stacks::StackRef;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::forma::FormaStacks;
-use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
-use formwork_commands::formation::Formations;
+use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
+use formwork_commands::template::Formations;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp, sha256_hex};
 use formwork_deploy::observe::drift::known_drift::{KnownDrift, Seen};
 use formwork_forma_model::is_forma_stack;

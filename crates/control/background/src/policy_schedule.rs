@@ -61,8 +61,8 @@ impl PolicyTimers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_commands::forma::stacks::expiry::{Expiry, end};
-    use formwork_commands::forma::stacks::policies::effective;
+    use formwork_commands::records::stacks::expiry::{Expiry, end};
+    use formwork_commands::records::stacks::policies::effective;
     use serde_json::json;
 
     const CREATED: Timestamp = Timestamp(1_800_000_000_000);

@@ -6,7 +6,7 @@
 use crate::health::forget_outages;
 use formwork_access::Authoriser;
 use formwork_access::authorise::AccessRequest;
-use formwork_commands::forma::stacks::{StackDoc, paused as stacks};
+use formwork_commands::records::stacks::{StackDoc, paused as stacks};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_engine::Clock;
 use formwork_iam::Srn;

@@ -1,7 +1,7 @@
 //! Updates the health and discovery records of targets when an operation ends.
 
 use crate::health;
-use formwork_commands::forma::state::unmanaged;
+use formwork_commands::records::unmanaged;
 use formwork_core_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
 use formwork_deploy::authorise::forgotten_keeper;
 use formwork_engine::Ending;

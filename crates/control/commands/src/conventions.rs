@@ -1,11 +1,11 @@
 //! The differences between the stacks of the two front ends, as the deploy pipeline needs to know them. Also finds
 //! formations by name.
 
-use crate::forma::generators::lost_objects;
-use crate::forma::stacks::policies::users_of;
-use crate::forma::stacks::settings::SettingChange;
-use crate::forma::stacks::{STACK, StackDoc, StackRecord, all_stacks, stack_ids, stacks_with};
-use crate::formation::{FormationRecord, FormationStatus, live_formations, live_names};
+use crate::planning::generators::lost_objects;
+use crate::records::formations::{FormationRecord, FormationStatus, live_formations, live_names};
+use crate::records::stacks::{STACK, StackDoc, StackRecord, all_stacks, stack_ids, stacks_with};
+use crate::records::stacks::policies::users_of;
+use crate::records::stacks::settings::SettingChange;
 use async_trait::async_trait;
 use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
@@ -33,7 +33,7 @@ impl StackConventions for FrontEndConventions {
     /// Whether this is the placeholder in the plan of a formation that has no id or name yet.
     fn is_unnamed(&self, stack: &PlannedStack) -> bool {
         // The plan of a review has the name already.
-        stack.id.as_str() == crate::formation::PLACEHOLDER_ID && &*stack.key.name == crate::formation::UNNAMED
+        stack.id.as_str() == crate::template::PLACEHOLDER_ID && &*stack.key.name == crate::template::UNNAMED
     }
 
     async fn stacks_sharing_targets(
@@ -170,7 +170,7 @@ impl StackConventions for FrontEndConventions {
         records: &[ObjectWrite],
         inside: &BTreeSet<StackId>,
     ) -> Result<Vec<StackUser>, ControlError> {
-        crate::forma::upstream::stack_users(reader, plan, records, inside).await
+        crate::records::upstream::stack_users(reader, plan, records, inside).await
     }
 
     /// The old and the new label of each stack that the plan renames.

@@ -8,37 +8,13 @@
 //! - A *stack* is a set of resources that is applied and locked together.
 //! - A *sealed* value is stored encrypted.
 
-mod apply;
-pub mod destroy;
-pub(crate) mod effects;
-mod export;
-pub(crate) mod generators;
-mod local_files;
-pub mod lookups;
-pub mod objects;
-pub mod plan;
-mod plan_file;
-pub mod restore;
-mod rollback;
-mod secrets;
-pub mod stacks;
-pub mod start;
-pub mod state;
-mod undo;
-pub mod upstream;
-
-pub use apply::{AppliedForma, ApplyForma};
-pub use destroy::{DestroyForma, DestroySelector};
-pub use generators::{GeneratorUser, ListedGenerator};
-pub use plan::PlannedForma;
-pub use plan_file::ApplyPlanFile;
-pub use rollback::RollBack;
-pub use secrets::rotate::Rotate;
-pub use secrets::secret_outputs::secret_output_names;
-pub use stacks::STACK;
-pub use stacks::origin::Origin;
-pub use stacks::{confirmed, emptied};
-
+use crate::apply::phases::ApplyPlanner;
+use crate::planning::generators::{RotationFinder, TextReader};
+use crate::planning::left_behind::LeftoverFinder;
+use crate::planning::lookups::SavedLookups;
+use crate::planning::targets::TargetComparer;
+use crate::planning::validate::FormaValidator;
+use crate::undo::restore;
 use crate::conventions::FormationNames;
 use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
@@ -50,22 +26,16 @@ use formwork_services::host::host_access::HostAccess;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
-use generators::{RotationFinder, TextReader};
-use lookups::SavedLookups;
-use plan::left_behind::LeftoverFinder;
-use plan::phases::ApplyPlanner;
-use plan::targets::TargetComparer;
-use plan::validate::FormaValidator;
 use std::sync::Arc;
 
 /// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
 pub struct FormaStacks {
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    key: InstanceKey,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) key: InstanceKey,
     /// Finds the current permissions of a policy's author.
-    authenticator: Arc<Authenticator>,
-    catalog: Arc<TypeCatalog>,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) catalog: Arc<TypeCatalog>,
 }
 
 impl FormaStacks {
@@ -82,13 +52,13 @@ impl FormaStacks {
 
 /// Loads and plans a desired state with its cascades. Every command on the stacks of formae calls it.
 pub struct FormaPlanner {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
-    pipeline: Arc<Pipeline>,
-    texts: TextReader,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
-    host: Option<Arc<HostAccess>>,
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) texts: TextReader,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) key: InstanceKey,
+    pub(crate) host: Option<Arc<HostAccess>>,
 }
 
 impl FormaPlanner {
@@ -107,22 +77,22 @@ impl FormaPlanner {
 
 /// Checks, plans, applies and destroys formae.
 pub struct Formae {
-    projects: Arc<ProjectRecords>,
-    authoriser: Arc<Authoriser>,
-    applies: ApplyPlanner,
-    validator: FormaValidator,
-    targets: TargetComparer,
-    rotations: RotationFinder,
-    leftovers: LeftoverFinder,
-    saved_lookups: SavedLookups,
-    stacks: Arc<FormaStacks>,
-    planner: Arc<FormaPlanner>,
+    pub(crate) projects: Arc<ProjectRecords>,
+    pub(crate) authoriser: Arc<Authoriser>,
+    pub(crate) applies: ApplyPlanner,
+    pub(crate) validator: FormaValidator,
+    pub(crate) targets: TargetComparer,
+    pub(crate) rotations: RotationFinder,
+    pub(crate) leftovers: LeftoverFinder,
+    pub(crate) saved_lookups: SavedLookups,
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) planner: Arc<FormaPlanner>,
     pub restorer: Arc<restore::Restorer>,
-    reader: Arc<dyn Reader>,
-    pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
-    clock: Arc<dyn Clock>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) key: InstanceKey,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl Formae {
@@ -157,13 +127,13 @@ impl Formae {
 
 /// Shows and edits the state of forma stacks, and resolves their outputs.
 pub struct State {
-    authoriser: Arc<Authoriser>,
-    formation_names: Arc<FormationNames>,
-    stacks: Arc<FormaStacks>,
-    planner: Arc<FormaPlanner>,
-    reader: Arc<dyn Reader>,
-    pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
+    pub(crate) authoriser: Arc<Authoriser>,
+    pub(crate) formation_names: Arc<FormationNames>,
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) catalog: Arc<TypeCatalog>,
 }
 
 impl State {

@@ -8,11 +8,17 @@
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 
+pub mod apply;
 pub mod conventions;
-pub mod forma;
-pub mod formation;
-mod formation_outputs;
-mod formation_owner;
+pub mod destroy;
+mod export;
+pub mod formae;
 pub mod operations;
-mod planning;
-pub mod selection;
+pub mod plan_file;
+pub mod planning;
+pub mod records;
+pub mod rotate;
+pub mod start;
+pub mod state;
+pub mod template;
+pub mod undo;

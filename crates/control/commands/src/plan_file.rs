@@ -4,16 +4,18 @@
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
 
-use super::Formae;
+use crate::apply::{AppliedForma, ApplyForma};
+use crate::apply::snapshot::plan_snapshot;
+use crate::apply::unchanged_stacks::{Narrowed, narrow};
+use crate::destroy::DestroyForma;
+use crate::formae::Formae;
+use crate::planning::PlannedForma;
+use crate::planning::lookups::SavedRead;
+use crate::planning::shared_targets::shared_targets;
+use crate::records::stacks::NamedStack;
+use crate::records::stacks::origin::{Origin, Owners};
 use super::destroy::saved_destroy::{SavedDestroy, declared_roots};
-use super::lookups::SavedRead;
-use super::plan::shared_targets::shared_targets;
-use super::plan::unchanged_stacks::{Narrowed, narrow};
-use super::stacks::NamedStack;
-use super::stacks::origin::{Origin, Owners};
 use super::start::{labels_of, show_or_start};
-use crate::forma::export::plan::plan_snapshot;
-use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,

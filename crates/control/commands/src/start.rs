@@ -1,6 +1,6 @@
 //! Shows or starts the assessed plan of a forma.
 
-use crate::forma::AppliedForma;
+use crate::apply::AppliedForma;
 use formwork_core_model::{OperationId, OperationKind, Plan, TARGET_STACK};
 use formwork_deploy::assess::AssessedPlan;
 use formwork_deploy::pipeline::Pipeline;
@@ -43,13 +43,13 @@ pub fn show_or_start<'a>(
 }
 
 /// The stacks that a plan changes, by label.
-pub(super) fn labels_of(plan: &Plan) -> BTreeSet<String> {
+pub(crate) fn labels_of(plan: &Plan) -> BTreeSet<String> {
     let names = plan.stacks.iter().map(|stack| &*stack.key.name);
     names.filter(|name| *name != TARGET_STACK).map(str::to_owned).collect()
 }
 
 /// The error for a rejected write to the record of a stack or policy: it was created, deleted or changed since planning.
-pub(super) fn record_conflict(error: DomainError) -> ControlError {
+pub(crate) fn record_conflict(error: DomainError) -> ControlError {
     match error {
         DomainError::KeyTaken { .. } | DomainError::NotFound { .. } | DomainError::VersionConflict { .. } => {
             outdated("A stack")

@@ -1,12 +1,11 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use async_trait::async_trait;
-use formwork_commands::forma;
-use formwork_commands::forma::state::unmanaged::found_id;
-use formwork_commands::formation::{
-    DeclaredProperties, FORMATION, FailedDeploy, FormationDoc, FormationStatus, Lineage, PendingDeploy,
-    RevisionSource, forget_revisions, keep_revision, live_link,
-};
+use formwork_commands::records::stacks::{STACK, confirmed, emptied};
+use formwork_commands::records::unmanaged::found_id;
+use formwork_commands::records::formations::{FormationDoc, FormationStatus, PendingDeploy, TYPE as FORMATION, live_link};
+use formwork_commands::records::formations::declared_properties::DeclaredProperties;
+use formwork_commands::template::{FailedDeploy, Lineage, RevisionSource, forget_revisions, keep_revision};
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_deploy::consult::refresh::{read_log, stranded};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
@@ -35,9 +34,9 @@ impl Hooks for Finisher {
         let mut writes = Vec::new();
         for stack in &ending.plan.stacks {
             let Some(object) = self.reader.object(stack.id.as_str()).await? else { continue };
-            if object.type_name == forma::STACK {
+            if object.type_name == STACK {
                 // A forma's stack that the operation has emptied is deleted, with all records about it.
-                if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
+                if let Some(deletion) = emptied(&*self.reader, &stack.id, ending).await? {
                     writes.extend([deletion, formwork_deploy::authorise::forgotten_guest(&stack.id)]);
                     writes.extend([
                         KnownDrift::deletion(&stack.id),
@@ -47,7 +46,7 @@ impl Hooks for Finisher {
                     ]);
                     writes.push(formwork_deploy::shared::history::confirmations::deletion(&stack.id));
                 } else {
-                    writes.extend(forma::confirmed(&*self.reader, object, ending).await?);
+                    writes.extend(confirmed(&*self.reader, object, ending).await?);
                 }
                 continue;
             }
@@ -81,7 +80,7 @@ impl Hooks for Finisher {
     /// The ids of a project's forma stacks and of its formations that are not deleted.
     async fn stacks(&self, project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
         let mut stacks = Vec::new();
-        for (type_name, linked) in [(forma::STACK, None), (FORMATION, Some(live_link()))] {
+        for (type_name, linked) in [(STACK, None), (FORMATION, Some(live_link()))] {
             let query = ListQuery::of_type(type_name).in_project(project).linked(linked);
             stacks.extend(
                 self.reader.objects(&query).await?.items.into_iter().map(|object| StackId::new(object.id)),

@@ -3,7 +3,7 @@
 //! A review keeps its plan as the API sent it. It is shown whole until it is closed, or its stacks have an operation.
 
 use crate::Reviews;
-use formwork_commands::forma::secret_output_names;
+use formwork_commands::records::stacks::secret_outputs::secret_output_names;
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
 use formwork_deploy::approval::ReviewRecord;

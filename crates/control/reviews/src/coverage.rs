@@ -2,7 +2,7 @@
 
 use crate::Reviews;
 use crate::proposal::{Proposal, Proposed, unreadable};
-use formwork_commands::forma::stacks::settings::SettingChange;
+use formwork_commands::records::stacks::settings::SettingChange;
 use formwork_core_model::{Digest, Json, digest_of, is_target_stack};
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::assess::comparison::ResourceChanges;

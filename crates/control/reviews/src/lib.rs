@@ -25,9 +25,9 @@ mod triggerers;
 
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{Authoriser, authorise, projects};
-use formwork_commands::forma::{Formae, State};
-use formwork_commands::formation::{FormationRecords, Formations};
-use formwork_commands::selection::Owner;
+use formwork_commands::formae::{Formae, State};
+use formwork_commands::template::{FormationRecords, Formations};
+use formwork_commands::records::selection::Owner;
 use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
 use formwork_deploy::pipeline::Pipeline;

@@ -5,13 +5,18 @@
 
 use crate::Reviews;
 use formwork_access::authorise;
-use formwork_commands::forma::destroy::saved_destroy::SavedDestroy;
-use formwork_commands::forma::state::ForgetResources;
-use formwork_commands::forma::state::state_move::MoveResource;
-use formwork_commands::forma::{
-    ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
-};
-use formwork_commands::formation::{PlanFormation, template_settings};
+use formwork_commands::apply::ApplyForma;
+use formwork_commands::destroy::DestroyForma;
+use formwork_commands::destroy::saved_destroy::SavedDestroy;
+use formwork_commands::template::template_settings;
+use formwork_commands::plan_file::ApplyPlanFile;
+use formwork_commands::planning::PlannedForma;
+use formwork_commands::records::stacks::origin::Origin;
+use formwork_commands::rotate::Rotate;
+use formwork_commands::state::ForgetResources;
+use formwork_commands::state::state_move::MoveResource;
+use formwork_commands::template::PlanFormation;
+use formwork_commands::undo::rollback::RollBack;
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
 use formwork_deploy::shared::request::Intent;

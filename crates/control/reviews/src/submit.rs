@@ -8,8 +8,9 @@ use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
 use crate::{Review, Reviews, sees, teams, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::forma::destroy::saved_destroy::declared_roots;
-use formwork_commands::forma::{ApplyForma, PlannedForma};
+use formwork_commands::destroy::saved_destroy::declared_roots;
+use formwork_commands::apply::ApplyForma;
+use formwork_commands::planning::PlannedForma;
 use formwork_core_model::{
     Diagnostic, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, digest_of,
 };
@@ -126,7 +127,7 @@ impl Reviews {
             planned
                 .settings
                 .iter_mut()
-                .for_each(formwork_commands::forma::stacks::settings::SettingChange::hide_users);
+                .for_each(formwork_commands::records::stacks::settings::SettingChange::hide_users);
             let marks = serde_json::json!(planned.object_marks);
             let steps = std::sync::Arc::clone(&planned.plan);
             let mut plan = render(planned);

@@ -1,9 +1,9 @@
 //! Imports in a forma: an apply that only adopts the objects of a Terraform state, the objects that `importId` names,
 //! and each `importId` whose object has already been imported.
 
-use super::FormaPlanInput;
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::FormaPlanInput;
 use super::patch::PatchCompleter;
-use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,
@@ -28,10 +28,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Finds and reads the existing objects that an apply imports.
-pub(in crate::forma) struct Adopter {
-    pub(super) stacks: Arc<FormaStacks>,
-    pub(super) planner: Arc<FormaPlanner>,
-    pub(super) pipeline: Arc<Pipeline>,
+pub(crate) struct Adopter {
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) pipeline: Arc<Pipeline>,
     pub(super) patches: PatchCompleter,
     registry: Arc<Registry>,
     catalog: Arc<TypeCatalog>,
@@ -39,7 +39,7 @@ pub(in crate::forma) struct Adopter {
 }
 
 impl Adopter {
-    pub(in crate::forma) fn new(
+    pub(crate) fn new(
         services: &Services,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
@@ -61,7 +61,7 @@ impl Adopter {
     ///
     /// # Errors
     /// `RATE_LIMITED`.
-    pub(in crate::forma) async fn drop_spent_imports(
+    pub(crate) async fn drop_spent_imports(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
@@ -138,7 +138,7 @@ impl Adopter {
     }
 
     /// Reads the objects that `importId` names. Returns whether there are any.
-    pub(in crate::forma) async fn read_imports(
+    pub(crate) async fn read_imports(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
@@ -176,7 +176,7 @@ impl Adopter {
             .await;
         input.imports = imports?;
         // Neither the values that were read nor the error messages may reveal a secret.
-        crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
+        super::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
         for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {
                 *why = redactor.redact(why).into_owned();
@@ -226,7 +226,7 @@ impl Adopter {
 }
 
 /// The keys that a resource's row may have, in the order in which the planner tries them: its own, then its alias's.
-pub(in crate::forma) fn possible_keys(
+pub(crate) fn possible_keys(
     project: &ProjectId,
     stack: &StackId,
     resource: &ResourceDesired,
@@ -243,7 +243,7 @@ pub(in crate::forma) fn possible_keys(
 }
 
 /// The row and the current object of each resource that has one. A row that moves is also found under its new name.
-pub(in crate::forma) fn by_name<'r>(
+pub(crate) fn by_name<'r>(
     project: &ProjectId,
     rows: &'r [Row],
     moves: &[Move],
@@ -266,7 +266,7 @@ pub(in crate::forma) fn by_name<'r>(
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for an instance whose resource is not declared, or cannot be imported.
-pub(in crate::forma) fn prepare(
+pub(crate) fn prepare(
     forma: &Forma,
     desired: &mut Desired,
     imports: impl Fn(&TypeName) -> Option<bool>,
@@ -322,7 +322,7 @@ fn instance(of: &TerraformInstance) -> Instance {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn check_no_writes(plan: &Plan) -> Result<(), ControlError> {
+pub(crate) fn check_no_writes(plan: &Plan) -> Result<(), ControlError> {
     let writes = |step: &&formwork_core_model::Step| match step.action {
         Action::NoOp | Action::Adopt { .. } | Action::Record | Action::Read => false,
         Action::Create | Action::Update => !is_target_stack(&step.stack),

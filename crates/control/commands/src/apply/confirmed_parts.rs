@@ -1,8 +1,8 @@
 //! Finds the rows and settings that an apply [confirms](formwork_deploy::shared::history::confirmations). An apply that has nothing to
 //! change confirms that the parts which it declares match its source.
 
-use crate::forma::ApplyForma;
-use crate::forma::plan::stack_labels;
+use crate::planning::stack_labels;
+use super::ApplyForma;
 use formwork_core_model::{Mode, Plan, StackId, TARGET_STACK, is_target_stack};
 use formwork_deploy::shared::history::confirmations::PartsByStack;
 use formwork_forma_model::Stack;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The parts that a request declares. A patch, `--only` and `--exclude` say nothing about the resources that they leave
 /// out, and a file with only a stack's policies says nothing about any.
-pub(in crate::forma) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
+pub(crate) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
     let forma = &request.forma;
     let declares_stacks = forma.selection.only.is_empty();
     let is_reconcile = declares_stacks && request.mode == Mode::Reconcile;

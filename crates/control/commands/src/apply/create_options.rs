@@ -1,14 +1,14 @@
 //! Create options: properties that only affect how an object is created. Adding one to the declaration of an existing
 //! object must not change that object.
 
-use super::FormaPlanInput;
+use crate::planning::FormaPlanInput;
 use super::adoption::{by_name, possible_keys};
 use formwork_core_model::{Catalog as _, Expr, Path, Segment, Stored};
 use formwork_services::types::catalog::TypeCatalog;
 
 /// Drops its type's [create option](formwork_core_model::TypeRules::create_option) from each declaration whose object
 /// was created without it.
-pub(in crate::forma) fn drop_spent(catalog: &TypeCatalog, input: &mut FormaPlanInput) {
+pub(crate) fn drop_spent(catalog: &TypeCatalog, input: &mut FormaPlanInput) {
     let project = &input.desired.project;
     let mut managed = None;
     for stack in &mut input.desired.stacks {

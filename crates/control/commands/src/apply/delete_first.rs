@@ -1,6 +1,6 @@
 //! `--delete-first`: the removed resources whose objects are deleted before any other is written.
 
-use crate::forma::state::address::{Address, find};
+use crate::records::address::{Address, find};
 use formwork_core_model::{Desired, Mode, Row};
 use formwork_services::error::ControlError;
 

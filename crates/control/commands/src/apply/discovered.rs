@@ -1,6 +1,6 @@
 //! Imports an object that discovery has found, in place of the create that a forma asks for.
 
-use super::FormaPlanInput;
+use crate::planning::FormaPlanInput;
 use super::adoption::Adopter;
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
 use formwork_deploy::authorise::Clearance;
@@ -17,7 +17,7 @@ impl Adopter {
     ///
     /// # Errors
     /// The errors of the last plan, and store errors.
-    pub(in crate::forma) async fn plan_adopting_found(
+    pub(crate) async fn plan_adopting_found(
         &self,
         clearance: &Clearance,
         defaults: &ClassDefaults,

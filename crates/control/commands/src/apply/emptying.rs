@@ -3,9 +3,9 @@
 //! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
 
-use crate::forma::ApplyForma;
-use crate::forma::plan::left_behind::{LeftoverFinder, destroy_command};
-use crate::forma::stacks::{NamedStack, StackDoc};
+use crate::planning::left_behind::{LeftoverFinder, destroy_command};
+use crate::records::stacks::{NamedStack, StackDoc};
+use super::ApplyForma;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
     StackId, StackKey, is_target_stack,
@@ -30,7 +30,7 @@ enum EmptyStackMeaning {
 impl LeftoverFinder {
     /// Adds the stacks that a reconcile certainly empties to its desired state. Returns those that it may be meant to
     /// empty, which is an [error](in_doubt) unless the plan moves their resources out.
-    pub(in crate::forma) async fn add_emptied(
+    pub(crate) async fn add_emptied(
         &self,
         request: &ApplyForma,
         stacks: &[NamedStack],
@@ -142,7 +142,7 @@ impl LeftoverFinder {
 }
 
 /// The error for a stack that keeps resources, although the forma may be meant to empty it.
-pub(in crate::forma) fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
+pub(crate) fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
     let message = format!("The stack `{}` is declared without resources, but still has some", stack.label);
     let hint = format!(
         "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",

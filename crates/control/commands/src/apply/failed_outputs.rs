@@ -1,7 +1,7 @@
 //! Rejects a plan with an output whose operation fails on values that the plan does not change.
 
+use crate::records::stacks::outputs::{StackRows, is_secret, shown};
 use super::phases::ApplyPlanner;
-use crate::forma::stacks::outputs::{StackRows, is_secret, shown};
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, FormulaError, Operand, Part, Plan,
     Ref, RefTarget,
@@ -31,7 +31,7 @@ impl ApplyPlanner {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if one fails.
-    pub(in crate::forma) async fn check_computable_outputs(
+    pub(crate) async fn check_computable_outputs(
         &self,
         principal: &Principal,
         forma: &Forma,

@@ -3,8 +3,8 @@
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
 
+use crate::planning::FormaPlanInput;
 use super::former_rows::FormerRowFinder;
-use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_forma_model::Forma;
@@ -19,7 +19,7 @@ const MAX_OPERATIONS: usize = 100;
 impl FormerRowFinder {
     /// Gives each resource without a row the undeclared row that had its label before a rollback, as an alias. Returns
     /// whether there was any. `forma` is the whole one.
-    pub(in crate::forma) async fn add_rolled_back_labels(
+    pub(crate) async fn add_rolled_back_labels(
         &self,
         forma: &Forma,
         input: &mut FormaPlanInput,

@@ -1,9 +1,9 @@
 //! Pairs declarations with the rows that have changed their labels or names in a way that the source may not reflect: by
 //! a rollback, or by an [interrupted operation](formwork_deploy::shared::history::interrupted_renames).
 
-use super::FormaPlanInput;
-use crate::forma::FormaPlanner;
-use crate::forma::stacks::{NamedStack, StackDoc};
+use crate::formae::FormaPlanner;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::{NamedStack, StackDoc};
 use formwork_core_model::{Ownership, ProjectId, Row, StackId};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::history::interrupted_renames::find_aliases;
@@ -15,18 +15,18 @@ use formwork_store_core::Reader;
 use std::sync::Arc;
 
 /// Searches the history for the rows that declarations mean.
-pub(in crate::forma) struct FormerRowFinder {
-    pub(super) planner: Arc<FormaPlanner>,
-    pub(super) reader: Arc<dyn Reader>,
+pub(crate) struct FormerRowFinder {
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) reader: Arc<dyn Reader>,
 }
 
 impl FormerRowFinder {
-    pub(in crate::forma) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
+    pub(crate) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
         Self { planner: planner.clone(), reader: services.reader.clone() }
     }
 
     /// Like [`load`](FormaPlanner::load), and gives declarations the aliases of such rows. `forma` is the whole one.
-    pub(in crate::forma) async fn load_with_former_rows(
+    pub(crate) async fn load_with_former_rows(
         &self,
         clearance: &Clearance,
         forma: &Forma,
@@ -52,7 +52,7 @@ impl FormerRowFinder {
 }
 
 /// Whether a forma has a resource with a row's stack, type and label.
-pub(in crate::forma) fn declares(forma: &Forma, project: &ProjectId, row: &Row) -> bool {
+pub(crate) fn declares(forma: &Forma, project: &ProjectId, row: &Row) -> bool {
     forma.resources.iter().any(|resource| {
         resource.label == row.label
             && resource.type_name == row.type_name
@@ -61,7 +61,7 @@ pub(in crate::forma) fn declares(forma: &Forma, project: &ProjectId, row: &Row) 
 }
 
 /// Updates the interrupted renames of a stack when an operation ends. Returns whether `doc` has changed.
-pub(in crate::forma) fn record(stack: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+pub(crate) fn record(stack: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
     // Auto-reconcile, a cascade and a state edit plan from the rows, and so say nothing about the source.
     let is_reconciled =
         ending.plan.stacks.iter().any(|planned| planned.id == *stack && planned.ownership == Ownership::Full);

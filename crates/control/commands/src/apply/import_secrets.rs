@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Replaces each string that contains a secret of its object's target with its digest.
-pub(in crate::forma) fn conceal(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
+pub(crate) fn conceal(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
     let mut by_target: BTreeMap<&str, Redactor> = BTreeMap::new();
     for target in
         desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target())

@@ -1,10 +1,33 @@
 //! Applying a forma.
 
-use super::Formae;
-use super::plan::unchanged_stacks::{Narrowed, narrow};
-use super::stacks::origin::Origin;
+mod adoption;
+pub(crate) mod confirmed_parts;
+mod create_options;
+mod delete_first;
+mod discovered;
+pub(crate) mod emptying;
+mod failed_outputs;
+mod former_labels;
+pub(crate) mod former_rows;
+mod import_secrets;
+mod kept_patches;
+mod moved_away;
+mod moves;
+mod patch;
+mod patch_marks;
+mod patch_references;
+pub(crate) mod pending_rotations;
+pub(crate) mod phases;
+pub(crate) mod snapshot;
+mod stack_alias;
+mod stored_credentials;
+pub(crate) mod unchanged_stacks;
+
+use crate::formae::Formae;
+use crate::planning::PlannedForma;
+use crate::records::stacks::origin::Origin;
+use unchanged_stacks::{Narrowed, narrow};
 use super::start::show_or_start;
-use crate::forma::PlannedForma;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{Mode, OnFailure, OperationId, OperationKind, ProjectId};
 use formwork_deploy::authorise::Purpose;
@@ -34,12 +57,12 @@ pub struct ApplyForma {
 
 impl ApplyForma {
     /// The project directory, file and environment that the request comes from.
-    pub(super) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self) -> Origin {
         Origin::of(&self.options)
     }
 
     /// The [origin](Self::origin) of one of its stacks, which in a merged forma has a file of its own.
-    pub(super) fn origin_of(&self, stack: &str) -> Origin {
+    pub(crate) fn origin_of(&self, stack: &str) -> Origin {
         self.origin().of_stack(&self.forma, stack)
     }
 }

@@ -3,9 +3,9 @@
 //! The source is most likely reverted, and the create would put an empty object in the place of the real one. That one
 //! cannot be taken back on a guess, since another forma may declare it.
 
-use super::FormaPlanInput;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::StackDoc;
 use super::former_rows::{FormerRowFinder, declares};
-use crate::forma::stacks::StackDoc;
 use formwork_core_model::{
     Diagnostic, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId, TypeName,
     is_target_stack,
@@ -36,7 +36,7 @@ impl FormerRowFinder {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a declaration without a row or an alias that has such an object's former label.
-    pub(in crate::forma) async fn check_none_moved_away(
+    pub(crate) async fn check_none_moved_away(
         &self,
         clearance: &Clearance,
         forma: &Forma,

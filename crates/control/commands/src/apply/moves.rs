@@ -1,9 +1,9 @@
 //! The stacks that a forma's resources may move out of.
 
-use super::FormaPlanInput;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::NamedStack;
+use super::ApplyForma;
 use super::phases::ApplyPlanner;
-use crate::forma::ApplyForma;
-use crate::forma::stacks::NamedStack;
 use formwork_core_model::{Diagnostic, Mode, RowId, StackKey, is_target_stack};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;
@@ -16,7 +16,7 @@ impl ApplyPlanner {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`; the store fails.
-    pub(super) async fn check_no_users_elsewhere(
+    pub(crate) async fn check_no_users_elsewhere(
         &self,
         input: &FormaPlanInput,
         moved_secrets: BTreeMap<RowId, Diagnostic>,
@@ -48,7 +48,7 @@ impl ApplyPlanner {
     ///
     /// # Errors
     /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
-    pub(in crate::forma) async fn allow_moves(
+    pub(crate) async fn allow_moves(
         &self,
         clearance: &Clearance,
         request: &ApplyForma,

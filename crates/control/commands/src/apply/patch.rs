@@ -1,10 +1,10 @@
 //! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
 //! therefore filled in from the live state, so that nothing is removed.
 
-use super::FormaPlanInput;
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::FormaPlanInput;
+use crate::records::from_rows::{Rows, expression};
 use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
-use crate::forma::state::from_rows::{Rows, expression};
-use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Fills in the properties that a patch omits.
-pub(in crate::forma) struct PatchCompleter {
+pub(crate) struct PatchCompleter {
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
     pipeline: Arc<Pipeline>,
@@ -29,7 +29,7 @@ pub(in crate::forma) struct PatchCompleter {
 }
 
 impl PatchCompleter {
-    pub(in crate::forma) fn new(
+    pub(crate) fn new(
         services: &Services,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
@@ -44,7 +44,7 @@ impl PatchCompleter {
     }
 
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
-    pub(in crate::forma) async fn read_partly_declared(
+    pub(crate) async fn read_partly_declared(
         &self,
         clearance: &Clearance,
         defaults: &ClassDefaults,
@@ -70,7 +70,7 @@ impl PatchCompleter {
     /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of
     /// those that adopt one. The added values may refer to stacks that are not loaded yet. Returns a warning for each
     /// drifted property that is kept.
-    pub(in crate::forma) async fn complete_patch(
+    pub(crate) async fn complete_patch(
         &self,
         defaults: &ClassDefaults,
         input: &mut FormaPlanInput,

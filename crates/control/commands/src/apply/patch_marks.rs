@@ -1,8 +1,8 @@
 //! Marks the changes of a patch, which are drift until the stack's source has them.
 
-use super::FormaPlanInput;
-use crate::forma::FormaStacks;
-use crate::forma::stacks::NamedStack;
+use crate::formae::FormaStacks;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::NamedStack;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Ownership, Path, Plan, Row, RowId};
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::PolicyView;

@@ -2,7 +2,7 @@
 //!
 //! A patch file does not declare those, so it has a literal where the source has a reference, or only a part of a collection.
 
-use crate::forma::state::from_rows::{Rows, names, resolved_value};
+use crate::records::from_rows::{Rows, names, resolved_value};
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Label, Part, Path, Ref, RefTarget, Row, Schema, Segment, Stored, Visibility,
 };
@@ -23,7 +23,7 @@ impl<'a> Referents<'a> {
     }
 
     /// Whether a reference means one of them.
-    pub(super) fn has(&self, reference: &Ref) -> bool {
+    pub(crate) fn has(&self, reference: &Ref) -> bool {
         self.rows.iter().any(|row| names(reference, row))
     }
 

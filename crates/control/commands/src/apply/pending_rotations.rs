@@ -3,11 +3,11 @@
 //! Nobody has asked for them, so one that adds an obstacle is postponed with a warning. Previews decide that for every
 //! request, so that a plan and its run agree.
 
-use super::obstacles::Obstacle;
-use crate::forma::ApplyForma;
-use crate::forma::plan::checks::CommandChecks;
-use crate::forma::plan::phases::ApplyPlanner;
-use crate::forma::plan::stack_labels;
+use crate::planning::stack_labels;
+use crate::planning::checks::CommandChecks;
+use crate::planning::generators::obstacles::Obstacle;
+use super::ApplyForma;
+use super::phases::ApplyPlanner;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, RowId};
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Purpose};
@@ -20,15 +20,15 @@ use std::collections::BTreeSet;
 
 /// The work of one generator's schedule.
 #[derive(Clone, Debug)]
-pub(in crate::forma) struct PendingRotation {
-    pub(super) generator: RowId,
+pub(crate) struct PendingRotation {
+    pub(crate) generator: RowId,
     /// `STACK/LABEL`, as the generator is declared.
-    pub(super) address: String,
-    pub(super) work: PendingWork,
+    pub(crate) address: String,
+    pub(crate) work: PendingWork,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum PendingWork {
+pub(crate) enum PendingWork {
     /// A draw, which is due since this time.
     Draw(String),
     /// The updates of these rows, which have an older value.
@@ -37,11 +37,11 @@ pub(super) enum PendingWork {
 
 /// The pending rotations in one planning of a forma.
 #[derive(Default)]
-pub(in crate::forma) struct RotationChoice {
+pub(crate) struct RotationChoice {
     /// The generators whose rotations are planned.
-    pub(super) accepted: BTreeSet<RowId>,
+    pub(crate) accepted: BTreeSet<RowId>,
     /// The others that planning has found.
-    pub(super) left_out: Vec<PendingRotation>,
+    pub(crate) left_out: Vec<PendingRotation>,
 }
 
 impl RotationChoice {
@@ -52,7 +52,7 @@ impl RotationChoice {
 
 impl ApplyPlanner {
     /// Plans a forma with those of its pending rotations that can run.
-    pub(in crate::forma) async fn prepare_with_rotations<'a>(
+    pub(crate) async fn prepare_with_rotations<'a>(
         &'a self,
         clearance: &Clearance,
         project: &ProjectId,

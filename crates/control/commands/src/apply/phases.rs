@@ -1,31 +1,29 @@
 //! The phases that turn a forma into a plan which the guards can assess. Each takes the result of the one before.
 
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::{FormaPlanInput, forced, object_requests, safeguards, secret_settings, selection, stack_labels};
+use crate::planning::checks::CommandChecks;
+use crate::planning::command::{Apply, Command};
+use crate::planning::common::admit_declarations;
+use crate::planning::desired_state::{OpenPlan, PlannedState};
+use crate::planning::generators::RotationFinder;
+use crate::planning::left_behind::LeftoverFinder;
+use crate::planning::lookups::{OutputForecast, PlannedOutputs, self};
+use crate::planning::stored_variables::StoredVariables;
+use crate::planning::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
+use crate::planning::validate::{FormaValidator, self};
+use crate::records::effects::PolicyEdits;
+use crate::records::misspelt_stacks::StackLabels;
+use crate::records::reaped::ReapedTargets;
+use crate::records::stacks::{NamedStack, RecordChanges, paused, upstreams};
+use crate::records::stacks::settings::{SettingChange, self};
+use super::ApplyForma;
+use super::pending_rotations::RotationChoice;
+use super::stack_alias::{StackRename, StackRenamer, self};
 use super::adoption::Adopter;
-use super::checks::CommandChecks;
-use super::command::{Apply, Command};
-use super::desired_state::{OpenPlan, PlannedState};
 use super::former_rows::FormerRowFinder;
-use super::left_behind::LeftoverFinder;
-use super::misspelt_stacks::StackLabels;
 use super::patch::PatchCompleter;
-use super::stored_variables::StoredVariables;
-use super::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
-use super::validate::FormaValidator;
-use super::{
-    FormaPlanInput, adoption, create_options, delete_first, forced, kept_patches, moves, patch_marks,
-    safeguards, selection, stack_labels, validate,
-};
-use crate::forma::effects::PolicyEdits;
-use crate::forma::generators::{RotationChoice, RotationFinder};
-use crate::forma::lookups::{OutputForecast, PlannedOutputs};
-use crate::forma::objects::requests;
-use crate::forma::secrets::secret_settings;
-use crate::forma::stacks::settings::{self, SettingChange};
-use crate::forma::stacks::stack_alias::{self, StackRename, StackRenamer};
-use crate::forma::stacks::{NamedStack, RecordChanges, paused, upstreams};
-use crate::forma::state::reaped::ReapedTargets;
-use crate::forma::{ApplyForma, FormaPlanner, FormaStacks, lookups};
-use crate::planning::admit_declarations;
+use super::{adoption, create_options, delete_first, kept_patches, moves, patch_marks};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
@@ -105,13 +103,13 @@ struct Recorded<'a> {
 }
 
 /// Plans the apply of a forma.
-pub(in crate::forma) struct ApplyPlanner {
-    pub(in crate::forma) stacks: Arc<FormaStacks>,
-    pub(in crate::forma) planner: Arc<FormaPlanner>,
-    pub(in crate::forma) pipeline: Arc<Pipeline>,
-    pub(in crate::forma) reader: Arc<dyn Reader>,
-    pub(super) catalog: Arc<TypeCatalog>,
-    pub(in crate::forma) clock: Arc<dyn Clock>,
+pub(crate) struct ApplyPlanner {
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) clock: Arc<dyn Clock>,
     validator: FormaValidator,
     targets: TargetComparer,
     renamer: StackRenamer,
@@ -123,7 +121,7 @@ pub(in crate::forma) struct ApplyPlanner {
 }
 
 impl ApplyPlanner {
-    pub(in crate::forma) fn new(
+    pub(crate) fn new(
         services: &Services,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
@@ -148,7 +146,7 @@ impl ApplyPlanner {
     }
 
     /// Reads the live state and plans.
-    pub(in crate::forma) async fn prepare_forma<'a>(
+    pub(crate) async fn prepare_forma<'a>(
         &'a self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -166,7 +164,7 @@ impl ApplyPlanner {
     }
 
     /// Plans a forma without its dependents in other stacks, and resolves its outputs against that plan.
-    pub(super) async fn planned_outputs(
+    pub(crate) async fn planned_outputs(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -226,7 +224,7 @@ impl ApplyPlanner {
         let mut desired =
             desired(&request.forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
         let mut warnings = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
-        requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
+        object_requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
         let imports = |name: &_| self.catalog.get(name).map(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
 
@@ -358,14 +356,14 @@ impl ApplyPlanner {
             let secrets = formwork_planner::decide_new_labels(&input.request(&self.planner)).moved_secrets;
             self.check_no_users_elsewhere(input, secrets).await?;
         }
-        lookups::check_undisturbed(&request.forma, plan)?;
+        crate::records::lookups::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
         self.check_computable_outputs(clearance, &whole.forma, plan).await?;
         if request.mode == Mode::Patch {
             patch_marks::mark(input, plan);
         }
-        requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
+        object_requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
         upstreams::order_as_declared(&request.forma, plan, &mut state.output.handover);
         Ok(Planned { state, findings })
     }
@@ -389,7 +387,7 @@ impl ApplyPlanner {
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
         warnings.extend(paused::warnings(&request.forma, &stacks));
-        warnings.extend(super::declared_roots::policy_warnings(&request.forma, &stacks));
+        warnings.extend(crate::planning::declared_roots::policy_warnings(&request.forma, &stacks));
         if request.mode == Mode::Patch {
             warnings.extend(patch_marks::policy_warnings(&self.stacks, &stacks, plan).await?);
         }

@@ -3,7 +3,7 @@
 //! The plugins and the engine have masked the secrets that they know in the reports. This adds the masks that the shown plan
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
-use crate::forma::ApplyForma;
+use super::ApplyForma;
 use formwork_core_model::group::{CallView, RESOURCES, destroyed_objects, inner_addresses, is_module_call};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, OMITTED_SECRETS, ObjectAction,
@@ -26,7 +26,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The snapshot of a plan; `None` unless its request asks for reports.
-pub(in crate::forma) async fn plan_snapshot(
+pub(crate) async fn plan_snapshot(
     pipeline: &Pipeline,
     catalog: &TypeCatalog,
     request: &ApplyForma,

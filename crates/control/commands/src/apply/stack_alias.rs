@@ -3,10 +3,11 @@
 //! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
 //! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
 
-use super::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::state::address::Address;
-use crate::forma::{ApplyForma, FormaStacks};
+use crate::formae::FormaStacks;
+use crate::planning::FormaPlanInput;
+use crate::records::address::Address;
+use crate::records::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
+use super::ApplyForma;
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan, ProjectId,
     StackDesired, StackKey, TypeName,
@@ -20,8 +21,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.
-pub(in crate::forma) struct StackRename {
-    pub(in crate::forma) from: StackRecord,
+pub(crate) struct StackRename {
+    pub(crate) from: StackRecord,
     to: String,
 }
 
@@ -33,13 +34,13 @@ impl StackRename {
 }
 
 /// Adds the renames of stacks to an apply.
-pub(in crate::forma) struct StackRenamer {
+pub(crate) struct StackRenamer {
     stacks: Arc<FormaStacks>,
     reader: Arc<dyn Reader>,
 }
 
 impl StackRenamer {
-    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
         Self { stacks: stacks.clone(), reader: services.reader.clone() }
     }
 
@@ -48,7 +49,7 @@ impl StackRenamer {
     /// # Errors
     /// `FORBIDDEN`; `VALIDATION_FAILED` if both stacks exist, another project owns the old one, or the request covers
     /// only part of the stack.
-    pub(in crate::forma) async fn renames(
+    pub(crate) async fn renames(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -98,7 +99,7 @@ impl StackRenamer {
     }
 
     /// Adds the old stacks to the input of a plan, and lets each new stack start from the record of its old one.
-    pub(in crate::forma) async fn add_renames(
+    pub(crate) async fn add_renames(
         &self,
         renames: &[StackRename],
         stacks: &mut [NamedStack],
@@ -139,7 +140,7 @@ impl StackRenamer {
     /// Returns a warning for each of those stacks that the caller may see.
     ///
     /// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
-    pub(in crate::forma) async fn follow_renames(
+    pub(crate) async fn follow_renames(
         &self,
         clearance: &Clearance,
         renames: &[StackRename],
@@ -190,7 +191,7 @@ fn outputs_follow(stack: &str) -> Diagnostic {
 
 /// Warns of old stacks that were last applied from another file. An alias that stays in the source may come to name
 /// somebody else's stack, whose resources the rename would delete.
-pub(in crate::forma) fn check_origins(
+pub(crate) fn check_origins(
     request: &ApplyForma,
     renames: &[StackRename],
 ) -> Result<Vec<Diagnostic>, ControlError> {

@@ -3,7 +3,7 @@
 //! A target keeps the secrets that it leaves out, unless it gets another address or another kind of login. It is then
 //! taken as it is written.
 
-use super::targets::TargetComparer;
+use crate::planning::targets::TargetComparer;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Catalog as _, Expr, ExprLeaf, Json, Path, ProjectId, Row, Stored, StoredLeaf};
 use formwork_deploy::approval::Requirements;
@@ -58,7 +58,7 @@ impl TargetComparer {
         Ok(Some(forma))
     }
 
-    pub(super) async fn targets_of_guarded_stacks(
+    pub(crate) async fn targets_of_guarded_stacks(
         &self,
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {

@@ -4,12 +4,12 @@
 //! this plan changes, as if it declared no others. So an unchanged stack is not locked, gets no history entry, needs no
 //! approval and no right to apply, and outdates the plan only through the values that it uses.
 
-use super::checks::CommandChecks;
-use super::{notes, selection, stack_labels};
-use crate::forma::stacks::confirmed_parts;
-use crate::forma::stacks::settings::SettingChange;
-use crate::forma::upstream::{catch_up, declared_stacks};
-use crate::forma::{ApplyForma, Formae};
+use crate::formae::Formae;
+use crate::planning::{notes, selection, stack_labels};
+use crate::planning::checks::CommandChecks;
+use crate::records::stacks::settings::SettingChange;
+use crate::records::upstream::{catch_up, declared_stacks};
+use super::{ApplyForma, confirmed_parts};
 use formwork_core_model::{Action, Diagnostic, Patch, ProjectId, RowRef, StackId, Step, is_target_stack};
 use formwork_deploy::assess::{AssessRequest, Preview};
 use formwork_deploy::authorise::Purpose;
@@ -27,14 +27,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A request without its unchanged stacks.
-pub(in crate::forma) struct Narrowed<'r> {
-    pub(in crate::forma) request: Cow<'r, ApplyForma>,
+pub(crate) struct Narrowed<'r> {
+    pub(crate) request: Cow<'r, ApplyForma>,
     /// `None` if no stack was left out.
-    pub(in crate::forma) unchanged: Option<Box<UnchangedStacks>>,
+    pub(crate) unchanged: Option<Box<UnchangedStacks>>,
 }
 
 /// The findings of the whole plan that the narrowed one would lack.
-pub(in crate::forma) struct UnchangedStacks {
+pub(crate) struct UnchangedStacks {
     /// The whole plan. Unless it is only shown, its stacks, file changes and confirmations are only those of the unchanged stacks.
     whole: PreparedPlan,
     /// The warnings of its planning.
@@ -44,7 +44,7 @@ pub(in crate::forma) struct UnchangedStacks {
 impl UnchangedStacks {
     /// Adds the findings to the plan of the changed stacks. A review gets no further warning, since its readers may not see the
     /// unchanged ones.
-    pub(super) fn add_to(self, prepared: &mut PreparedPlan, checks: &mut CommandChecks<'_>, intent: Intent) {
+    pub(crate) fn add_to(self, prepared: &mut PreparedPlan, checks: &mut CommandChecks<'_>, intent: Intent) {
         let Self { mut whole, mut warnings } = self;
         if intent == Intent::Review {
             warnings.retain(|warning| checks.warnings.iter().any(|own| own.message == warning.message));
@@ -66,7 +66,7 @@ impl UnchangedStacks {
 ///
 /// # Errors
 /// Those of the whole forma's preview.
-pub(in crate::forma) fn narrow<'a, 'r: 'a>(
+pub(crate) fn narrow<'a, 'r: 'a>(
     formae: &'a Formae,
     principal: &'a Principal,
     project: &'a ProjectId,

@@ -2,22 +2,21 @@
 //!
 //! The submodules hold saved destroys, the destroy of a call's objects, and the stacks that a forma declares without resources.
 
-pub(super) mod emptying;
 mod objects;
 pub mod saved_destroy;
 
-use super::effects::PolicyEdits;
-use super::objects::only::OnlySelection;
-use super::plan::left_behind::FormaRun;
-use super::plan::notes::notes;
-use super::plan::stack_labels;
-use super::stacks::origin::{Origin, check_plan_deletes};
-use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
+use crate::apply::AppliedForma;
+use crate::formae::{FormaPlanner, FormaStacks, Formae};
+use crate::planning::stack_labels;
+use crate::planning::common::{plan_deletion, request_from_rows};
+use crate::planning::left_behind::FormaRun;
+use crate::planning::notes::notes;
+use crate::planning::only::OnlySelection;
+use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
+use crate::records::effects::PolicyEdits;
+use crate::records::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
+use crate::records::stacks::origin::{Origin, check_plan_deletes};
 use super::start::show_or_start;
-use super::undo::created::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
-use super::{FormaPlanner, FormaStacks, Formae};
-use crate::forma::AppliedForma;
-use crate::planning::{plan_deletion, request_from_rows};
 use async_trait::async_trait;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
@@ -391,7 +390,7 @@ impl Formae {
             let mut all = self.stacks.stack_rows(&project).await?;
             let stacks = all_stacks(&*self.reader, &project).await?;
             drop(loading);
-            super::plan::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
+            crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
             if to_delete.is_empty() {
                 check_project_known(&*self.reader, principal, &project).await?;
@@ -475,7 +474,7 @@ impl Formae {
             }
             // The deleted policies are part of the plan, and so of its hash.
             if !settings.is_empty() {
-                super::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
+                crate::records::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();
             }
             let mut marked = self.finish_undo(&mut prepared).await?;
@@ -529,7 +528,7 @@ impl Formae {
         declared.stacks.retain(|stack| is_target_stack(&stack.id));
         let stored = || all.iter().flat_map(|(_, rows)| rows);
         let mut rows: Vec<Row> = stored().filter(|row| is_target_stack(&row.stack)).cloned().collect();
-        super::secrets::secret_settings::seal(&mut declared, forma, &rows);
+        crate::planning::secret_settings::seal(&mut declared, forma, &rows);
         // A target's configuration may refer to resources, so their rows are needed too.
         let referred: BTreeSet<RowId> = rows.iter().flat_map(|row| &row.references).cloned().collect();
         rows.extend(
@@ -602,7 +601,7 @@ impl Formae {
 
 impl FormaPlanner {
     /// Plans the deletion of the `to_delete` rows, of which the `released` ones only leave the state.
-    pub(super) async fn plan_destroy(
+    pub(crate) async fn plan_destroy(
         &self,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
@@ -640,7 +639,7 @@ impl FormaPlanner {
         let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
         let from_rows = request_from_rows(&desired, &rows, &self.catalog, &self.key);
         let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, released, ..from_rows });
-        let output = planning.map_err(|found| super::plan::safeguards::unplannable(&found))?;
+        let output = planning.map_err(|found| crate::planning::safeguards::unplannable(&found))?;
         let _stage = Stage::for_desired("prepare", &desired);
         self.pipeline.preparer.prepare(output, rows).await
     }

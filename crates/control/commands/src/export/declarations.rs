@@ -2,7 +2,7 @@
 //!
 //! A *snapshot* is the input of an exporter.
 
-use crate::forma::stacks::outputs::{StackRows, row_of};
+use crate::records::stacks::outputs::{StackRows, row_of};
 use formwork_core_model::{
     Expr, ExprLeaf, Function, Json, Operand, Part, Path, Ref, RefPath, RefTarget, Row, Secret, SecretSlots,
     Stored, StoredLeaf, Term, Visibility,
@@ -17,9 +17,9 @@ use std::convert::Infallible;
 /// The rows and secrets by which the references of one stack are resolved.
 pub(super) struct ReferenceResolver {
     /// The label of the exported stack.
-    pub(super) label: String,
+    pub(crate) label: String,
     /// Its live rows, in the order of the snapshot, and the rows of the other stacks that the caller may list.
-    pub(super) stacks: StackRows,
+    pub(crate) stacks: StackRows,
     /// The secrets that were fetched.
     pub(super) revealed: HashMap<Ref, Secret<Json>>,
     /// The reasons why others could not be.

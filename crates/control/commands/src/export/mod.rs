@@ -4,13 +4,12 @@
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
 
 mod declarations;
-pub(super) mod plan;
 
-use super::State;
-use super::secrets::secret_outputs::is_sealed;
-use super::stacks::NamedStack;
-use super::stacks::outputs::{references, row_of};
-use super::state::from_rows::{Rows, by_id};
+use crate::formae::State;
+use crate::records::from_rows::{Rows, by_id};
+use crate::records::stacks::NamedStack;
+use crate::records::stacks::outputs::{references, row_of};
+use crate::records::stacks::secret_outputs::is_sealed;
 use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_core_model::target::TargetView;
@@ -102,7 +101,7 @@ impl State {
                 format!("There is no stack '{label}'."),
             ));
         };
-        crate::selection::check_stack_environment(clearance, &record.doc)?;
+        crate::records::selection::check_stack_environment(clearance, &record.doc)?;
         self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
@@ -189,7 +188,7 @@ impl State {
             if self.may_keep_private(&row.type_name) {
                 opened = self.pipeline.observer.open_row(clearance, row).await?;
                 let properties = self.stacks.properties_of(project, row, &mut known).await?;
-                let declared = super::state::from_rows::expression(&properties);
+                let declared = crate::records::from_rows::expression(&properties);
                 self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
                 resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
                 let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
@@ -206,7 +205,7 @@ impl State {
         }
         for row in &records.targets {
             let properties = self.stacks.properties_of(project, row, &mut Rows::new()).await?;
-            let declared = super::state::from_rows::expression(&properties);
+            let declared = crate::records::from_rows::expression(&properties);
             self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {

@@ -81,7 +81,7 @@ impl Operations {
             let record = found
                 .filter(|record| follows(principal, record))
                 .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
-            crate::selection::check_operation_environment(&*self.reader, principal, &record).await?;
+            crate::records::selection::check_operation_environment(&*self.reader, principal, &record).await?;
             Ok(record)
         })
     }

@@ -13,7 +13,7 @@ impl FormaValidator {
     ///
     /// # Errors
     /// Every such use, with its source location; or a target whose API version has no schema.
-    pub(in crate::forma) async fn check_api_versions(
+    pub(crate) async fn check_api_versions(
         &self,
         forma: &Arc<Forma>,
         targets: &[Row],

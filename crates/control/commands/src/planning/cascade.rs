@@ -1,13 +1,13 @@
 //! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
 
+use crate::formae::FormaPlanner;
+use crate::records::from_rows::Rows;
+use crate::records::stacks::StackDoc;
+use super::generators::new_followers;
 use super::FormaPlanInput;
 use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
-use crate::forma::FormaPlanner;
-use crate::forma::generators::new_followers;
-use crate::forma::stacks::StackDoc;
-use crate::forma::state::from_rows::Rows;
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub struct Cascade {
     /// The rows to delete, because a resource that they refer to is deleted.
-    pub(in crate::forma) going: BTreeSet<RowId>,
+    pub(crate) going: BTreeSet<RowId>,
     /// The rows to re-apply, because a resource that they refer to is replaced, or one in their `dependsOn` is deleted.
     pub following: BTreeSet<RowId>,
     /// Additional stacks to load, which the references in the declarations may not reveal.
@@ -53,7 +53,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
-    pub(super) async fn extend(
+    pub(crate) async fn extend(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
@@ -72,7 +72,7 @@ impl FormaPlanner {
     }
 
     /// Adds rows to `input` as they were last applied.
-    pub(in crate::forma) async fn add_following(
+    pub(crate) async fn add_following(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
@@ -249,7 +249,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// The blocking resources, at the source location of each changed configuration key.
-    pub(in crate::forma) async fn check_replacements_portable(
+    pub(crate) async fn check_replacements_portable(
         &self,
         clearance: &Clearance,
         forma: &Forma,

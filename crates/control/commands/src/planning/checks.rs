@@ -1,13 +1,13 @@
 //! The parts of the guards that need a command's source, or the records of stacks.
 
+use crate::formae::FormaPlanner;
+use crate::records::stacks::NamedStack;
+use crate::records::stacks::origin::{Origin, check_plan_deletes};
+use super::takeovers::{Confirmation, unconfirmed_deletes};
 use super::command::Command;
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
 use super::shared_targets::shared_targets;
 use super::stack_labels;
-use crate::forma::stacks::NamedStack;
-use crate::forma::stacks::origin::check_plan_deletes;
-use crate::forma::undo::created::{Confirmation, unconfirmed_deletes};
-use crate::forma::{FormaPlanner, Origin};
 use async_trait::async_trait;
 use formwork_core_model::{Action, Diagnostic, Mode, Plan, RowId, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
@@ -22,11 +22,11 @@ const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack
 
 /// The checks of a planned desired state that its guards call.
 pub struct CommandChecks<'a> {
-    pub(super) planner: &'a FormaPlanner,
+    pub(crate) planner: &'a FormaPlanner,
     pub(super) command: Command<'a>,
     pub(super) for_guards: PlannedCommand,
     /// The warnings of planning.
-    pub(super) warnings: Vec<Diagnostic>,
+    pub(crate) warnings: Vec<Diagnostic>,
     /// The rows that an earlier undo has marked.
     pub(super) marked: BTreeSet<RowId>,
 }

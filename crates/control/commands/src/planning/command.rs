@@ -1,7 +1,9 @@
 //! The commands that plan a desired state, and the choices in which they differ.
 
-use crate::forma::restore::Survey;
-use crate::forma::{ApplyForma, RollBack, Rotate};
+use crate::apply::ApplyForma;
+use crate::rotate::Rotate;
+use crate::undo::restore::Survey;
+use crate::undo::rollback::RollBack;
 use formwork_deploy::assess::PlannedCommand;
 use formwork_forma_model::Forma;
 use std::sync::Arc;
@@ -20,9 +22,9 @@ pub enum Command<'a> {
 /// The apply of a forma.
 pub struct Apply<'a> {
     /// The request, with the whole forma.
-    pub(super) request: &'a ApplyForma,
+    pub(crate) request: &'a ApplyForma,
     /// The part of the forma that `--only` selects, or all of it.
-    pub(super) selected: Arc<Forma>,
+    pub(crate) selected: Arc<Forma>,
 }
 
 /// The stages and guards that only some commands have, apart from the guards that ask for the [`PlannedCommand`].

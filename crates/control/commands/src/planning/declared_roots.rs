@@ -1,8 +1,8 @@
 //! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
 
+use crate::formae::FormaPlanner;
+use crate::records::stacks::NamedStack;
 use super::stored_variables::StoredVariables;
-use crate::forma::FormaPlanner;
-use crate::forma::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
@@ -51,7 +51,7 @@ impl FormaPlanner {
 
     /// Does that for the rows that a destroy deletes. A caller who may not run the forma's code gets the applied one, and a
     /// warning, unless the destroy `is_saved`: its planner and its applier would then run different code.
-    pub(in crate::forma) async fn destroy_roots_as_declared(
+    pub(crate) async fn destroy_roots_as_declared(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -79,7 +79,7 @@ impl FormaPlanner {
 }
 
 /// A warning for each root with an ephemeral value in a stack that has policies.
-pub(super) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
+pub(crate) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
     let has_policies = |label: &str| {
         let declared = forma
             .stacks

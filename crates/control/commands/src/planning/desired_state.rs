@@ -6,14 +6,14 @@
 //! A command that changes its declarations in view of the first plan makes that plan itself, between
 //! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
+use crate::formae::FormaPlanner;
+use super::{generators, takeovers};
+use super::local_files::LocalFiles;
 use super::checks::CommandChecks;
 use super::command::{Apply, Command, Dependents};
 use super::kept_drift::KeptDrift;
 use super::selection::forced_by_name;
 use super::{FormaPlanInput, forced, safeguards};
-use crate::forma::local_files::LocalFiles;
-use crate::forma::undo::created;
-use crate::forma::{FormaPlanner, generators};
 use formwork_core_model::{Action, Desired, Diagnostic, OnFailure, Plan, ResourceDesired, Step};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consulted;
@@ -31,15 +31,15 @@ use std::collections::BTreeSet;
 
 /// The complete plan of a desired state, whose hash is not fixed yet.
 pub struct PlannedState<'a> {
-    pub(in crate::forma) input: FormaPlanInput,
-    pub(in crate::forma) output: PlanOutput,
-    pub(super) consent: OverwriteConsent,
+    pub(crate) input: FormaPlanInput,
+    pub(crate) output: PlanOutput,
+    pub(crate) consent: OverwriteConsent,
     command: Command<'a>,
 }
 
 /// An input that is ready for its first plan.
-pub(in crate::forma) struct OpenPlan<'a> {
-    pub(in crate::forma) input: FormaPlanInput,
+pub(crate) struct OpenPlan<'a> {
+    pub(crate) input: FormaPlanInput,
     command: Command<'a>,
     kept: KeptDrift,
     stage: Stage,
@@ -68,7 +68,7 @@ impl FormaPlanner {
     }
 
     /// Gives a loaded input the safeguards, the parts of secrets and the drift that its command keeps.
-    pub(in crate::forma) async fn begin_plan<'a>(
+    pub(crate) async fn begin_plan<'a>(
         &self,
         clearance: &Clearance,
         mut input: FormaPlanInput,
@@ -106,7 +106,7 @@ impl FormaPlanner {
     }
 
     /// Adds the dependents to the first plan of an input, and has plugins validate the declarations that it sends.
-    pub(in crate::forma) async fn finish_plan<'a>(
+    pub(crate) async fn finish_plan<'a>(
         &self,
         clearance: &Clearance,
         open: OpenPlan<'a>,
@@ -145,8 +145,8 @@ impl FormaPlanner {
             self.stacks.order_as_applied(None, &mut output.plan, &mut output.handover).await?;
         }
         let is_undo = matches!(command, Command::Restore(_) | Command::RollBack(_));
-        let marked = created::marked_rows(&*self.reader, &output.plan, &input.rows).await?;
-        created::put_back(&mut output.plan, &input.rows, &self.catalog, &|row| {
+        let marked = takeovers::marked_rows(&*self.reader, &output.plan, &input.rows).await?;
+        takeovers::put_back(&mut output.plan, &input.rows, &self.catalog, &|row| {
             is_undo || marked.contains(row)
         });
         // An apply does this itself, once it knows that the plan is no preview.
@@ -209,7 +209,7 @@ impl FormaPlanner {
     }
 
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
-    pub(in crate::forma) async fn consulted_plan(
+    pub(crate) async fn consulted_plan(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,

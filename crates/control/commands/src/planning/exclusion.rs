@@ -6,11 +6,11 @@
 //! A call stays in the plan if only some of its objects are excluded, and its plugin leaves those out. The resources that depend
 //! on it are excluded, since any object may feed its outputs.
 
+use crate::apply::phases::ApplyPlanner;
+use crate::records::address::{Address, find, is_named};
+use super::only::objects_named;
 use super::FormaPlanInput;
-use super::phases::ApplyPlanner;
 use super::selection::{as_references, partial_plan, referred_by};
-use crate::forma::objects::only::objects_named;
-use crate::forma::state::address::{Address, find, is_named};
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
     TARGET_TYPE, is_target_stack, target_stack,
@@ -30,31 +30,31 @@ const MAX_LISTED: usize = 10;
 pub struct Exclusion {
     rows: BTreeMap<RowId, Row>,
     /// The rows that stay in view but are not read, so that their drift is left alone.
-    pub(in crate::forma) unread: BTreeSet<RowId>,
+    pub(crate) unread: BTreeSet<RowId>,
     /// Whether they only wait for a later plan, which follows the replacement of a dependency.
     is_temporary: bool,
 }
 
 impl Exclusion {
     /// Removes the excluded rows from freshly loaded ones.
-    pub(in crate::forma) fn set_aside(&self, rows: &mut Vec<Row>) {
+    pub(crate) fn set_aside(&self, rows: &mut Vec<Row>) {
         if !self.rows.is_empty() {
             rows.retain(|row| !self.rows.contains_key(&row.id));
         }
     }
 
     /// Excludes one more row.
-    pub(super) fn add(&mut self, row: Row) {
+    pub(crate) fn add(&mut self, row: Row) {
         self.rows.insert(row.id.clone(), row);
     }
 
     /// The excluded rows.
-    pub(in crate::forma) fn rows(&self) -> impl Iterator<Item = &Row> {
+    pub(crate) fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values()
     }
 
     /// The excluded rows, by value.
-    pub(in crate::forma) fn into_rows(self) -> impl Iterator<Item = Row> {
+    pub(crate) fn into_rows(self) -> impl Iterator<Item = Row> {
         self.rows.into_values()
     }
 
@@ -62,7 +62,7 @@ impl Exclusion {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`.
-    pub(in crate::forma) fn check_unaffected(&self, plan: &Plan) -> Result<(), ControlError> {
+    pub(crate) fn check_unaffected(&self, plan: &Plan) -> Result<(), ControlError> {
         let referrers: BTreeMap<&RowId, &Row> = (self.rows.values().filter(|row| row.is_live()))
             .flat_map(|row| row.references.iter().map(move |on| (on, row)))
             .collect();
@@ -93,7 +93,7 @@ impl ApplyPlanner {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a name that does not match exactly one resource, and for contradicting flags.
-    pub(in crate::forma) async fn exclude(
+    pub(crate) async fn exclude(
         &self,
         forma: &Forma,
         input: &mut FormaPlanInput,

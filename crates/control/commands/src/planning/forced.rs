@@ -1,9 +1,9 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
 
+use crate::records::address::{Address, find, is_named};
+use crate::state::objects::split;
+use super::only::as_in_terraform;
 use super::command::Command;
-use crate::forma::objects::only::as_in_terraform;
-use crate::forma::objects::split;
-use crate::forma::state::address::{Address, find, is_named};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Path, Plan, is_target_stack};
 use formwork_deploy::assess::overwrite::Overwrite;
@@ -48,7 +48,7 @@ pub(super) fn named_paths(desired: &Desired, names: &[String]) -> BTreeSet<Path>
 }
 
 /// The consent that the names of `--force` and `--replace` give.
-pub(super) fn by_names(
+pub(crate) fn by_names(
     declared: &[Resource],
     plan: &Plan,
     force: &[String],
@@ -80,7 +80,7 @@ pub(super) fn by_names(
 
 /// The resources that may adopt a discovered object only as it is. A plain `--force` is about drift, and so takes over
 /// no object.
-pub(super) fn adopt_unchanged(
+pub(crate) fn adopt_unchanged(
     forma: &Forma,
     consent: &OverwriteConsent,
     desired: &Desired,

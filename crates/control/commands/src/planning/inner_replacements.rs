@@ -2,9 +2,9 @@
 //!
 //! A row records only that it refers to the group. It is a dependent if one of the outputs that it uses leads to that object.
 
+use crate::formae::FormaStacks;
+use crate::records::from_rows::{Rows, expression, names};
 use super::FormaPlanInput;
-use crate::forma::FormaStacks;
-use crate::forma::state::from_rows::{Rows, expression, names};
 use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
 use formwork_deploy::authorise::each_ref;
 use formwork_planner::{refers_to_replaced, replaced_in_group};
@@ -25,7 +25,7 @@ struct GroupUpdate<'a> {
 }
 
 impl<'a> InnerReplacements<'a> {
-    pub(super) fn find(plan: &'a Plan, input: &'a FormaPlanInput) -> Self {
+    pub(crate) fn find(plan: &'a Plan, input: &'a FormaPlanInput) -> Self {
         let mut updates = Vec::new();
         for step in &plan.steps {
             if replaced_in_group(step).next().is_some()
@@ -44,12 +44,12 @@ impl<'a> InnerReplacements<'a> {
     }
 
     /// The stacks that have the groups.
-    pub(super) fn stacks(&self) -> Vec<&'a StackId> {
+    pub(crate) fn stacks(&self) -> Vec<&'a StackId> {
         self.updates.iter().map(|update| &update.row.stack).collect()
     }
 
     /// Whether a row is one of the groups.
-    pub(super) fn has(&self, row: &RowId) -> bool {
+    pub(crate) fn has(&self, row: &RowId) -> bool {
         self.updates.iter().any(|update| update.row.id == *row)
     }
 

@@ -4,8 +4,8 @@
 //! One that gets a change all the same has been edited. It gets its observation back, and its drift stops the plan as usual,
 //! unless it is a call that can [leave out](super::kept_objects) its drifted objects.
 
+use crate::formae::FormaPlanner;
 use super::FormaPlanInput;
-use crate::forma::FormaPlanner;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
     Action, BoundRef, Diagnostic, ErrorCode, InputLeaf, InputPart, Json, Observation, Path, Plan, RefPath,
@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The drift that a plan keeps.
 #[derive(Default)]
-pub(super) struct KeptDrift {
+pub(crate) struct KeptDrift {
     hidden: BTreeMap<RowId, Kept>,
     /// The rows whose observations have been looked at.
     examined: BTreeSet<RowId>,
@@ -65,7 +65,7 @@ impl Kept {
 impl FormaPlanner {
     /// Hides the drift of the resources that need no change otherwise. `forced` has the paths of the declarations that
     /// `--force` names.
-    pub(super) async fn keep_drift(
+    pub(crate) async fn keep_drift(
         &self,
         clearance: &Clearance,
         forma: &Forma,

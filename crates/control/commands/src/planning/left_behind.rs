@@ -1,9 +1,10 @@
 //! Warnings about resources that a request leaves in the state although its forma does not declare them.
 
+use crate::apply::ApplyForma;
+use crate::formae::FormaStacks;
+use crate::records::stacks::NamedStack;
+use crate::records::stacks::origin::Origin;
 use super::stack_labels;
-use crate::forma::stacks::NamedStack;
-use crate::forma::stacks::origin::Origin;
-use crate::forma::{ApplyForma, FormaStacks};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId};
@@ -20,22 +21,22 @@ const MAX_NAMED: usize = 20;
 
 /// An apply or a destroy of a whole forma.
 #[derive(Clone, Copy)]
-pub(in crate::forma) struct FormaRun<'a> {
-    pub(in crate::forma) forma: &'a Forma,
-    pub(in crate::forma) origin: &'a Origin,
+pub(crate) struct FormaRun<'a> {
+    pub(crate) forma: &'a Forma,
+    pub(crate) origin: &'a Origin,
     /// The project that the request names. A suggested command must name it too.
-    pub(in crate::forma) project_id: Option<&'a ProjectId>,
-    pub(in crate::forma) destroys: bool,
+    pub(crate) project_id: Option<&'a ProjectId>,
+    pub(crate) destroys: bool,
 }
 
 /// Finds the stacks that have resources although a forma declares none in them.
-pub(in crate::forma) struct LeftoverFinder {
-    pub(in crate::forma) stacks: Arc<FormaStacks>,
-    pub(in crate::forma) reader: Arc<dyn Reader>,
+pub(crate) struct LeftoverFinder {
+    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) reader: Arc<dyn Reader>,
 }
 
 impl LeftoverFinder {
-    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
         Self { stacks: stacks.clone(), reader: services.reader.clone() }
     }
 
@@ -43,7 +44,7 @@ impl LeftoverFinder {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if it is one of the `doubtful` ones, which the forma may be meant to empty.
-    pub(in crate::forma) async fn emptied_stacks(
+    pub(crate) async fn emptied_stacks(
         &self,
         request: &ApplyForma,
         known: &[NamedStack],
@@ -66,7 +67,7 @@ impl LeftoverFinder {
                 continue;
             }
             if doubtful.contains(&known.id) {
-                return Err(crate::forma::destroy::emptying::in_doubt(request, stack));
+                return Err(crate::apply::emptying::in_doubt(request, stack));
             }
             let label = &stack.label;
             let message = format!(
@@ -83,7 +84,7 @@ impl LeftoverFinder {
     }
 
     /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
-    pub(in crate::forma) async fn left_by_apply(
+    pub(crate) async fn left_by_apply(
         &self,
         principal: &Principal,
         request: &ApplyForma,
@@ -100,7 +101,7 @@ impl LeftoverFinder {
 
     /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
     /// `all` holds the rows of each stack.
-    pub(in crate::forma) async fn left_by_destroy(
+    pub(crate) async fn left_by_destroy(
         &self,
         principal: &Principal,
         run: FormaRun<'_>,
@@ -263,7 +264,7 @@ fn names(rows: &[&Row]) -> String {
 }
 
 /// The shell command that deletes all resources of exactly one stack.
-pub(in crate::forma) fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
+pub(crate) fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
     let query = if label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) {
         format!("stack:{label}")
     } else {

@@ -1,10 +1,10 @@
 //! Loads the rows that a plan needs, and reads their objects.
 
+use crate::formae::FormaPlanner;
+use crate::records::reaped::ReapedTargets;
+use super::common::ObjectReader;
 use super::selection::referred_by;
 use super::{FormaPlanInput, referred};
-use crate::forma::FormaPlanner;
-use crate::forma::state::reaped::ReapedTargets;
-use crate::planning::ObjectReader;
 use formwork_core_model::{
     DeletionPolicy, Desired, Label, Mode, Ownership, Row, RowId, StackId, is_target_stack,
 };
@@ -82,7 +82,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if a declaration was rebuilt from another revision of one; the store fails.
-    pub(in crate::forma) async fn stored_rows(
+    pub(crate) async fn stored_rows(
         &self,
         input: &FormaPlanInput,
     ) -> Result<(Vec<Row>, KnownStacks), ControlError> {
@@ -111,7 +111,7 @@ impl FormaPlanner {
     }
 
     /// Reads the objects of some rows, if their reads were deferred.
-    pub(super) async fn read_deferred(
+    pub(crate) async fn read_deferred(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,

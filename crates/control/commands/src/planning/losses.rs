@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The steps of the changes that can lose data. An update counts if its plugin warns about it, as for one that drops a
 /// column.
-pub(in crate::forma) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChange]) -> Vec<&'p Step> {
+pub(crate) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChange]) -> Vec<&'p Step> {
     let destroying = changes.iter().filter(|change| {
         let details = &change.details;
         details.destroys() || details.shown_action == ShownAction::Update && !details.warnings.is_empty()
@@ -16,14 +16,14 @@ pub(in crate::forma) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChan
 }
 
 /// The steps that can pass a new value on: those that change something, and those of data sources.
-pub(in crate::forma) struct ValueSources<'p> {
+pub(crate) struct ValueSources<'p> {
     by_row: BTreeMap<&'p RowRef, Vec<&'p Step>>,
     /// The rows of the targets among them, by label.
     targets: BTreeMap<&'p str, &'p RowRef>,
 }
 
 impl<'p> ValueSources<'p> {
-    pub(in crate::forma) fn of(plan: &'p Plan) -> Self {
+    pub(crate) fn of(plan: &'p Plan) -> Self {
         let mut sources = Self { by_row: BTreeMap::new(), targets: BTreeMap::new() };
         let may_change = |step: &&Step| step.action != Action::NoOp || plan.is_data_source(&step.type_name);
         for step in plan.steps.iter().filter(may_change) {
@@ -36,7 +36,7 @@ impl<'p> ValueSources<'p> {
     }
 
     /// The steps of these rows, and of all rows that pass values to them, directly or not.
-    pub(in crate::forma) fn behind(&self, mut open: Vec<&'p RowRef>) -> Vec<&'p Step> {
+    pub(crate) fn behind(&self, mut open: Vec<&'p RowRef>) -> Vec<&'p Step> {
         let mut seen = BTreeSet::new();
         let mut steps = Vec::new();
         while let Some(row) = open.pop() {

@@ -3,56 +3,49 @@
 //! `phases.rs` lists the phases of an apply. `load.rs` and `desired_state.rs` serve the other commands too. The remaining
 //! submodules hold the parts of phases, the options that narrow or force a plan, and the warnings for its result.
 
-mod adoption;
 pub mod api_versions;
 pub(crate) mod cascade;
 pub(crate) mod checks;
 pub mod command;
-mod create_options;
-mod declared_roots;
-mod delete_first;
+pub(crate) mod common;
+pub(crate) mod declared_roots;
 pub(super) mod desired_state;
-mod discovered;
 mod drift;
 mod exclusion;
-mod failed_outputs;
-mod forced;
-mod former_labels;
-pub(super) mod former_rows;
+pub(crate) mod forced;
+pub(crate) mod generators;
 mod inner_replacements;
 mod kept_drift;
 mod kept_objects;
-mod kept_patches;
 pub(super) mod left_behind;
 mod load;
+pub(crate) mod local_files;
+pub mod lookups;
 pub(super) mod losses;
-pub(super) mod misspelt_stacks;
-mod moved_away;
-mod moves;
 pub(super) mod notes;
-mod patch;
-mod patch_marks;
-mod patch_references;
-pub(super) mod phases;
+pub(crate) mod object_requests;
+pub(crate) mod only;
 mod restorable;
+pub(crate) mod row_view;
 pub(super) mod safeguards;
-mod selection;
+pub(crate) mod secret_settings;
+pub(crate) mod selection;
 pub(super) mod shared_targets;
 mod source_rows;
-mod stored_credentials;
-mod stored_variables;
+pub(crate) mod stored_variables;
+pub(crate) mod takeovers;
 pub(super) mod targets;
-pub(super) mod unchanged_stacks;
 pub(super) mod validate;
 
-use super::generators::Rotations;
-use super::local_files::LocalFiles;
-use super::lookups::PlannedOutputs;
-use super::stacks::settings::SettingChange;
-use super::{FormaPlanner, Formae};
-use crate::forma::ApplyForma;
-use crate::forma::export::plan::plan_snapshot;
-use crate::planning::request_from_rows;
+use common::request_from_rows;
+use crate::apply::ApplyForma;
+use crate::apply::snapshot::plan_snapshot;
+use crate::apply::unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
+use crate::formae::{FormaPlanner, Formae};
+use crate::records::stacks::settings::SettingChange;
+use generators::Rotations;
+use local_files::LocalFiles;
+use lookups::PlannedOutputs;
 use cascade::Cascade;
 use exclusion::Exclusion;
 use formwork_access::authorise::{self, AccessRequest};
@@ -80,7 +73,6 @@ use futures_util::future::BoxFuture;
 use source_rows::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
 
 /// A forma's plan, with the details that are shown to the user.
 #[derive(Clone, Debug)]
@@ -201,7 +193,7 @@ pub struct FormaPlanInput {
     pub scope: RequestScope,
     pub sources: SourceRows,
     /// For a restore: the differences between the stored rows and those that it is planned from.
-    pub view: Option<super::restore::RowView>,
+    pub view: Option<row_view::RowView>,
     /// For an undo: the rows that leave the state and keep their objects.
     pub released: BTreeSet<RowId>,
     /// The references whose planned values are wanted.
@@ -230,7 +222,7 @@ impl FormaPlanInput {
     }
 
     /// Borrows these inputs as a request to the planner.
-    pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
+    pub(crate) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
         PlanRequest {
             known: &self.known,
             going: &self.cascade.going,
@@ -303,7 +295,7 @@ impl Formae {
     }
 
     /// Plans a forma, and assesses its plan. `unchanged` has the stacks that were [left out](narrow) of it.
-    pub(super) async fn assess_forma<'a>(
+    pub(crate) async fn assess_forma<'a>(
         &self,
         clearance: &'a Clearance,
         project: &ProjectId,
@@ -314,7 +306,7 @@ impl Formae {
         self.projects.check_project_exists(project).await?;
         let (mut prepared, mut checks) =
             self.applies.prepare_with_rotations(clearance, project, request).await?;
-        prepared.declared_stacks = super::upstream::declared_stacks(&request.forma, &prepared.plan);
+        prepared.declared_stacks = crate::records::upstream::declared_stacks(&request.forma, &prepared.plan);
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
         match intent {
@@ -333,9 +325,9 @@ impl Formae {
             let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
             Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
             prepared.file_changes = self.applies.file_changes(project, request, &checks.warnings).await?;
-            Box::pin(super::upstream::catch_up(&self.stacks, request, &mut prepared)).await?;
+            Box::pin(crate::records::upstream::catch_up(&self.stacks, request, &mut prepared)).await?;
             if prepared.plan.is_no_op() {
-                prepared.confirms = super::stacks::confirmed_parts::of(request, &prepared.plan);
+                prepared.confirms = crate::apply::confirmed_parts::of(request, &prepared.plan);
             }
         }
         if let Some(unchanged) = unchanged {

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The source lines and the variables of a plan. `forma` must not be narrowed by `--only`: a variable may reach a
 /// secret of a resource that the plan leaves out.
-pub(in crate::forma) fn notes(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> Notes {
+pub(crate) fn notes(catalog: &TypeCatalog, forma: &Forma, plan: &Plan) -> Notes {
     let mut files = BTreeMap::new();
     for stack in &plan.stacks {
         if let Some(part) = forma.part_of(&stack.key.name) {
@@ -29,7 +29,7 @@ pub(in crate::forma) fn notes(catalog: &TypeCatalog, forma: &Forma, plan: &Plan)
 }
 
 /// Only the lines of the properties, which rules need in a preview too.
-pub(in crate::forma) fn lines(forma: &Forma, plan: &Plan) -> Notes {
+pub(crate) fn lines(forma: &Forma, plan: &Plan) -> Notes {
     let mut notes = Notes::default();
     let mut stacks = HashMap::new();
     let mut resources = HashMap::new();
@@ -82,7 +82,7 @@ fn named_variables(forma: &Forma, is_applied: impl Fn(&Part) -> bool) -> Vec<(St
 
 /// The forma's input variables as the history shows them: masked if sensitive, or if they may be part of a
 /// secret. Of a merged forma, only the parts that `is_applied` accepts have theirs.
-pub(super) fn variables(
+pub(crate) fn variables(
     catalog: &TypeCatalog,
     forma: &Forma,
     project: &ProjectId,

@@ -1,8 +1,8 @@
 //! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS` in an apply. The group's plugin plans them.
 
+use crate::records::address::{Address, is_named};
+use crate::state::objects::split;
 use super::only::OnlySelection;
-use super::split;
-use crate::forma::state::address::{Address, is_named};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
 use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
 use formwork_deploy::shared::request::decisions::Decisions;
@@ -12,7 +12,7 @@ use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(in crate::forma) fn address(resource: &Resource) -> Address<'_> {
+pub(crate) fn address(resource: &Resource) -> Address<'_> {
     Address { stack: &resource.stack, type_name: resource.type_name.as_str(), label: resource.label.as_str() }
 }
 
@@ -20,7 +20,7 @@ pub(in crate::forma) fn address(resource: &Resource) -> Address<'_> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if several calls have that name, or if no address follows it.
-pub(in crate::forma) fn in_call(
+pub(crate) fn in_call(
     forma: &Forma,
     name: &str,
     flag: &str,
@@ -40,7 +40,7 @@ pub(in crate::forma) fn in_call(
 ///
 /// # Errors
 /// As [`in_call`].
-pub(in crate::forma) fn requested(
+pub(crate) fn requested(
     forma: &Forma,
     decisions: &Decisions,
 ) -> Result<BTreeMap<usize, Requested>, ControlError> {
@@ -67,7 +67,7 @@ pub(in crate::forma) fn requested(
 ///
 /// # Errors
 /// As [`in_call`].
-pub(in crate::forma) fn apply(
+pub(crate) fn apply(
     forma: &Forma,
     decisions: &Decisions,
     desired: &mut Desired,
@@ -86,7 +86,7 @@ pub(in crate::forma) fn apply(
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for a replacement that the plan lacks.
-pub(in crate::forma) fn hand_over(
+pub(crate) fn hand_over(
     desired: &Desired,
     plan: &mut Plan,
     handover: &mut Handover,

@@ -1,7 +1,7 @@
 //! Reads the names of `--only`: a resource, all instances of a repeated one, or objects of a call.
 
-use super::requests::{address, in_call};
-use crate::forma::state::address::{Address, find, is_named};
+use crate::records::address::{Address, find, is_named};
+use super::object_requests::{address, in_call};
 use formwork_core_model::TypeAbilities;
 use formwork_core_model::group::is_group;
 use formwork_forma_model::Forma;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The parts of a forma that `--only` names, by the indices of its resources.
 #[derive(Default)]
-pub(in crate::forma) struct OnlySelection {
+pub(crate) struct OnlySelection {
     pub whole: BTreeSet<usize>,
     /// The addresses in calls.
     pub objects: BTreeMap<usize, Vec<String>>,
@@ -20,7 +20,7 @@ pub(in crate::forma) struct OnlySelection {
 impl OnlySelection {
     /// # Errors
     /// `VALIDATION_FAILED` for a name that matches nothing, or is ambiguous.
-    pub(in crate::forma) fn of(forma: &Forma) -> Result<Self, ControlError> {
+    pub(crate) fn of(forma: &Forma) -> Result<Self, ControlError> {
         let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
         let mut selection = Self::default();
         for name in &forma.selection.only {
@@ -45,7 +45,7 @@ impl OnlySelection {
 ///
 /// # Errors
 /// As [`in_call`].
-pub(in crate::forma) fn objects_named(
+pub(crate) fn objects_named(
     forma: &Forma,
     name: &str,
     flag: &str,
@@ -85,7 +85,7 @@ fn is_call_address(label: &str) -> bool {
 
 /// Reads a name as Terraform's address of objects, if only one of the calls can have them. An imported call has its own address
 /// as its label; any other may be the root.
-pub(in crate::forma) fn as_in_terraform(name: &str, calls: &[Address<'_>]) -> Option<(usize, ObjectAddress)> {
+pub(crate) fn as_in_terraform(name: &str, calls: &[Address<'_>]) -> Option<(usize, ObjectAddress)> {
     let mut found = Vec::new();
     for (at, call) in calls.iter().enumerate() {
         let bare = name.strip_prefix(&format!("{}/", call.stack)).unwrap_or(name);

@@ -8,36 +8,36 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub struct RowView {
     /// The rows that the restore changes, each with the replacements that it deletes.
-    pub(super) changed: BTreeMap<RowId, Vec<Reinstatement>>,
+    pub(crate) changed: BTreeMap<RowId, Vec<Reinstatement>>,
     /// The replaced objects that rows get back.
-    pub(super) reinstated: BTreeMap<RowId, Reinstatement>,
+    pub(crate) reinstated: BTreeMap<RowId, Reinstatement>,
     /// The rows that give up their labels, which other rows may have or get, as when a list has shifted. The planner pairs
     /// by label first, so it sees [masks](mask_of) instead.
-    pub(super) masked: BTreeMap<RowId, Address>,
+    pub(crate) masked: BTreeMap<RowId, Address>,
 }
 
 /// The stack and the label of a row.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Address {
+pub(crate) struct Address {
     stack: StackId,
     label: Label,
 }
 
 impl Address {
-    pub(super) fn of(row: &Row) -> Self {
+    pub(crate) fn of(row: &Row) -> Self {
         Self { stack: row.stack.clone(), label: row.label.clone() }
     }
 }
 
 /// A label that only this row has.
-pub(super) fn mask_of(row: &RowId) -> Label {
+pub(crate) fn mask_of(row: &RowId) -> Label {
     row.as_str().into()
 }
 
 impl RowView {
     /// Adjusts the stored rows for the planner. Any plan settles the open calls of its stacks and deletes their deposed objects,
     /// so those that do not concern the restore are hidden.
-    pub(in crate::forma) fn adjust(&self, rows: &mut [Row]) {
+    pub(crate) fn adjust(&self, rows: &mut [Row]) {
         self.reinstate(rows);
         for row in rows {
             let replacements = self.changed.get(&row.id);
@@ -52,7 +52,7 @@ impl RowView {
     }
 
     /// Puts the real labels into a plan that was made from the adjusted rows.
-    pub(super) fn unmask(&self, plan: &mut Plan) {
+    pub(crate) fn unmask(&self, plan: &mut Plan) {
         let real: BTreeMap<Label, &Label> =
             self.masked.iter().map(|(id, address)| (mask_of(id), &address.label)).collect();
         let unmask = |label: &mut Label| {
@@ -85,7 +85,7 @@ impl RowView {
     }
 
     /// Makes the stored rows those that the restore's first step finds.
-    pub(super) fn reinstate(&self, rows: &mut [Row]) {
+    pub(crate) fn reinstate(&self, rows: &mut [Row]) {
         for row in rows {
             if let Some(object) = self.reinstated.get(&row.id) {
                 object.apply_to(row);

@@ -2,9 +2,9 @@
 //!
 //! A stack's flags are *unconfirmed* until an apply has given them to all of its resources.
 
+use crate::apply::ApplyForma;
+use crate::records::stacks::{NamedStack, StackDoc, StackRecord};
 use super::FormaPlanInput;
-use crate::forma::ApplyForma;
-use crate::forma::stacks::{NamedStack, StackDoc, StackRecord};
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Path, Row, stricter};
 use formwork_forma_model::{Forma, Safeguards};
 use formwork_services::error::ControlError;
@@ -14,7 +14,7 @@ use std::collections::HashMap;
 /// on the flags that it was last applied with, and a patch lifts no safeguard that it does not mention.
 ///
 /// Returns a warning for each stack whose new flags a patch cannot give to all of its resources.
-pub(in crate::forma) fn inherit(
+pub(crate) fn inherit(
     request: &ApplyForma,
     stacks: &[NamedStack],
     input: &mut FormaPlanInput,
@@ -70,7 +70,7 @@ pub(in crate::forma) fn inherit(
 }
 
 /// Lets the stacks of an apply with `--only` gain the flags of the `whole` forma. Lifting one takes a wider apply.
-pub(in crate::forma) fn add_stack_flags(whole: &Forma, stacks: &mut [NamedStack]) {
+pub(crate) fn add_stack_flags(whole: &Forma, stacks: &mut [NamedStack]) {
     if whole.selection.only.is_empty() {
         return;
     }
@@ -85,7 +85,7 @@ pub(in crate::forma) fn add_stack_flags(whole: &Forma, stacks: &mut [NamedStack]
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for an excluded resource that cannot get them.
-pub(in crate::forma) fn extend_gained(
+pub(crate) fn extend_gained(
     request: &ApplyForma,
     stacks: &[NamedStack],
     input: &mut FormaPlanInput,
@@ -135,7 +135,7 @@ pub(in crate::forma) fn extend_gained(
 
 /// Gives the rows of a destroy the safeguards that they have yet to get: those that its forma declares, even if they were
 /// never applied, and the unconfirmed ones of their stacks.
-pub(in crate::forma) fn add_pending(
+pub(crate) fn add_pending(
     forma: Option<&Forma>,
     records: &[StackRecord],
     all: &mut [(String, Vec<Row>)],
@@ -168,7 +168,7 @@ pub(in crate::forma) fn add_pending(
 }
 
 /// The error for a failed plan, with the planner's template hints reworded for a forma.
-pub(in crate::forma) fn unplannable(found: &Diagnostics) -> ControlError {
+pub(crate) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match (diagnostic.code, &diagnostic.detail) {
             (ErrorCode::ProtectedResource, None) => {

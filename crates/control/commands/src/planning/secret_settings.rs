@@ -6,7 +6,7 @@ use formwork_forma_model::Forma;
 
 /// Marks the secret settings of the forma's targets in `desired`. `rows` are the rows of the project's
 /// targets.
-pub(in crate::forma) fn seal(desired: &mut Desired, forma: &Forma, rows: &[Row]) {
+pub(crate) fn seal(desired: &mut Desired, forma: &Forma, rows: &[Row]) {
     let stacks = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for declared in stacks.flat_map(|stack| &mut stack.resources) {
         let target = forma.targets.iter().find(|target| target.label.as_str() == declared.label.as_str());

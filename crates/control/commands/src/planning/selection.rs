@@ -1,8 +1,8 @@
 //! `--only` and `--replace`: selecting individual resources of a forma.
 
-use crate::forma::objects::only::OnlySelection;
-use crate::forma::objects::requests;
-use crate::forma::state::address::{Address, find};
+use crate::records::address::{Address, find};
+use super::object_requests;
+use super::only::OnlySelection;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref, RefTarget, StackId,
     TypeName,
@@ -15,7 +15,7 @@ use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.
 fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>, ControlError> {
-    let all: Vec<Address<'_>> = forma.resources.iter().map(requests::address).collect();
+    let all: Vec<Address<'_>> = forma.resources.iter().map(object_requests::address).collect();
     names.iter().map(|name| find(name, &all, &format!("in the forma (`{flag}`)"))).collect()
 }
 
@@ -23,7 +23,7 @@ fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>,
 fn replaced(forma: &Forma) -> Result<BTreeSet<usize>, ControlError> {
     let mut names = Vec::new();
     for name in &forma.selection.replace {
-        if requests::in_call(forma, name, "--replace")?.is_none() {
+        if object_requests::in_call(forma, name, "--replace")?.is_none() {
             names.push(name.clone());
         }
     }
@@ -32,14 +32,14 @@ fn replaced(forma: &Forma) -> Result<BTreeSet<usize>, ControlError> {
 
 /// The declared resources that `--force=LABEL` names, and the calls with an object to replace or import. The flag's other
 /// names are checked against the plan.
-pub(in crate::forma) fn forced(
+pub(crate) fn forced(
     forma: &Forma,
     decisions: &Decisions,
     project: &ProjectId,
 ) -> BTreeSet<(StackId, Label)> {
-    let calls = requests::requested(forma, decisions).unwrap_or_default().into_keys();
+    let calls = object_requests::requested(forma, decisions).unwrap_or_default().into_keys();
     let of_objects =
-        forma.selection.force.iter().filter_map(|name| requests::in_call(forma, name, "").ok()?);
+        forma.selection.force.iter().filter_map(|name| object_requests::in_call(forma, name, "").ok()?);
     let calls = calls.chain(of_objects.map(|(at, _)| at));
     let resources = forced_by_name(forma).into_iter().chain(calls).map(|at| &forma.resources[at]);
     resources.map(|resource| (stack_id(project, &resource.stack), resource.label.clone())).collect()
@@ -52,7 +52,7 @@ pub(super) fn forced_by_name(forma: &Forma) -> Vec<usize> {
 }
 
 /// Visits the stack, type and label of each resource that a value refers to.
-pub(in crate::forma) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &Label)) {
+pub(crate) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &Label)) {
     value.for_each_leaf(&mut |_, leaf| {
         each_ref(leaf, &mut |reference| {
             if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
@@ -65,7 +65,7 @@ pub(in crate::forma) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &T
 }
 
 /// Dependencies as a list of references.
-pub(in crate::forma) fn as_references(dependencies: impl Iterator<Item = RefTarget>) -> Expr {
+pub(crate) fn as_references(dependencies: impl Iterator<Item = RefTarget>) -> Expr {
     Expr::array(dependencies.map(|on| Expr::Leaf(ExprLeaf::Ref(Ref::to(on)))).collect())
 }
 
@@ -75,7 +75,7 @@ pub(in crate::forma) fn as_references(dependencies: impl Iterator<Item = RefTarg
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for a name that does not match exactly one resource.
-pub(in crate::forma) fn narrowed(
+pub(crate) fn narrowed(
     forma: &Forma,
     decisions: &Decisions,
 ) -> Result<Option<Forma>, ControlError> {
@@ -85,7 +85,7 @@ pub(in crate::forma) fn narrowed(
     let OnlySelection { whole: named_whole, objects } = OnlySelection::of(forma)?;
     let mut whole = &named_whole | &replaced(forma)?;
     let mut resources = whole.clone();
-    resources.extend(requests::requested(forma, decisions)?.into_keys());
+    resources.extend(object_requests::requested(forma, decisions)?.into_keys());
     let index: HashMap<_, usize> = forma
         .resources
         .iter()
@@ -112,7 +112,7 @@ pub(in crate::forma) fn narrowed(
         open.extend(found.into_iter().filter(|at| resources.insert(*at)));
     }
     // A call that another selected resource depends on is applied whole, since any object may feed its outputs.
-    let full_name = |at: usize| requests::address(&forma.resources[at]).full();
+    let full_name = |at: usize| object_requests::address(&forma.resources[at]).full();
     let mut only: Vec<String> = named_whole.into_iter().map(full_name).collect();
     for (at, addresses) in objects {
         if whole.contains(&at) {
@@ -178,7 +178,7 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
 }
 
 /// The warning that a flag has narrowed a plan.
-pub(in crate::forma) fn partial_plan(message: String, flag: &str) -> Diagnostic {
+pub(crate) fn partial_plan(message: String, flag: &str) -> Diagnostic {
     Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::of(["Selection"]), message)
         .refined(ErrorCode::PartialPlan)
         .hint(format!("apply without `{flag}` to bring the rest up to date"))

@@ -3,8 +3,8 @@
 //! Stacks share targets by label. If dev gave its own directory or user to a target of that label, prod's next destroy
 //! would use those.
 
-use crate::forma::Origin;
-use crate::forma::stacks::{StackRecord, records_among};
+use crate::records::stacks::{StackRecord, records_among};
+use crate::records::stacks::origin::Origin;
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step, is_target_stack,
@@ -15,7 +15,7 @@ use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, UseFilter};
 
 /// A finding for each target that a plan changes although another environment has resources there.
-pub(in crate::forma) async fn shared_targets(
+pub(crate) async fn shared_targets(
     reader: &dyn Reader,
     catalog: &TypeCatalog,
     clearance: &Clearance,
@@ -56,7 +56,7 @@ impl Origin {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` without that flag.
-    pub(in crate::forma) fn check_shared(
+    pub(crate) fn check_shared(
         &self,
         found: Vec<Diagnostic>,
     ) -> Result<Vec<Diagnostic>, ControlError> {

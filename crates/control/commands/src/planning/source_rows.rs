@@ -25,7 +25,7 @@ impl SourceRows {
     }
 
     /// Adds all rows of a stack that is reconciled.
-    pub(in crate::forma) fn add_whole_stack(&mut self, stack: &StackId, rows: &[Row]) {
+    pub(crate) fn add_whole_stack(&mut self, stack: &StackId, rows: &[Row]) {
         self.whole_stacks.insert(stack.clone());
         self.add(rows);
     }

@@ -3,9 +3,9 @@
 //!
 //! An undo may end early, and the apply of the earlier source then does the rest. So it *marks* these rows in their stacks' records.
 
-use crate::forma::stacks::StackDoc;
-use crate::forma::state::address::Address;
-use crate::forma::state::from_rows::by_id;
+use crate::records::address::Address;
+use crate::records::from_rows::by_id;
+use crate::records::stacks::StackDoc;
 use formwork_core_model::reserved::{REPLACED, UNDO};
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Generation, Json, Object, Observation, Path, Plan, Row, RowId, Step,
@@ -21,21 +21,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The marked rows of a stack. A mark holds until the row's next write, which changes its generation.
-pub(in crate::forma) type UndoMarks = BTreeMap<RowId, Generation>;
+pub(crate) type UndoMarks = BTreeMap<RowId, Generation>;
 
 /// Whether an object's plugin can put back what its writes have replaced.
-pub(in crate::forma) fn can_put_back(object: &Object) -> bool {
+pub(crate) fn can_put_back(object: &Object) -> bool {
     !record_of(object).is_null()
 }
 
 /// The plugin's record of what an object's writes have replaced, or null.
-pub(in crate::forma) fn record_of(object: &Object) -> Json {
+pub(crate) fn record_of(object: &Object) -> Json {
     let record = object.echo.at(&Path::of([REPLACED])).map(|record| record.masked());
     record.filter(Json::is_object).unwrap_or_default()
 }
 
 /// Tells the updates that put something back how far to go, since an object may have been in its earlier state more than once.
-pub(in crate::forma) fn add_earlier_records<'a>(
+pub(crate) fn add_earlier_records<'a>(
     prepared: &mut PreparedPlan,
     earlier: &dyn Fn(&RowId) -> Option<&'a Object>,
 ) {
@@ -49,7 +49,7 @@ pub(in crate::forma) fn add_earlier_records<'a>(
 }
 
 /// The rows that an earlier undo has marked, and that nothing has written since.
-pub(in crate::forma) async fn marked_rows(
+pub(crate) async fn marked_rows(
     reader: &dyn Reader,
     plan: &Plan,
     rows: &[Row],
@@ -66,7 +66,7 @@ pub(in crate::forma) async fn marked_rows(
 }
 
 /// Makes the writes of the rows that are `undone` put back what their plugins have replaced.
-pub(in crate::forma) fn put_back(
+pub(crate) fn put_back(
     plan: &mut Plan,
     rows: &[Row],
     catalog: &TypeCatalog,
@@ -102,7 +102,7 @@ fn written_object<'a>(row: &'a Row, step: &Step) -> Option<&'a Object> {
 
 /// The way in which a command confirms the delete of an object that an undo has kept.
 #[derive(Clone, Copy)]
-pub(in crate::forma) enum Confirmation {
+pub(crate) enum Confirmation {
     /// An apply has `--force=LABEL`.
     Force,
     /// A destroy selects the resource by its label.
@@ -110,7 +110,7 @@ pub(in crate::forma) enum Confirmation {
 }
 
 /// The refusal of a plan that would delete objects which an undo has kept, unless the request confirms each.
-pub(in crate::forma) fn unconfirmed_deletes(
+pub(crate) fn unconfirmed_deletes(
     prepared: &PreparedPlan,
     marked: &BTreeSet<RowId>,
     catalog: &TypeCatalog,
@@ -166,6 +166,6 @@ fn query_of(address: &Address<'_>) -> String {
 }
 
 /// The hint for a kept object. `name` is that of its resource on a command line.
-pub(in crate::forma) fn forget_or_delete(name: &str) -> String {
+pub(crate) fn forget_or_delete(name: &str) -> String {
     format!("run `formwork state rm {name}` to forget the object, or pass `--force={name}` to delete it")
 }

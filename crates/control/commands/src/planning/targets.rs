@@ -1,6 +1,6 @@
 //! Finds the shared targets that a forma replaces.
 
-use crate::forma::stacks::origin::Origin;
+use crate::records::stacks::origin::Origin;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, InstanceKey, Path, Plan, Row, RowId,
@@ -20,14 +20,14 @@ use std::sync::Arc;
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
 /// Compares the targets that a forma declares with the stored ones.
-pub(in crate::forma) struct TargetComparer {
-    pub(super) reader: Arc<dyn Reader>,
-    pub(super) catalog: Arc<TypeCatalog>,
-    pub(super) key: InstanceKey,
+pub(crate) struct TargetComparer {
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) catalog: Arc<TypeCatalog>,
+    pub(crate) key: InstanceKey,
 }
 
 impl TargetComparer {
-    pub(in crate::forma) fn new(services: &Services) -> Self {
+    pub(crate) fn new(services: &Services) -> Self {
         Self { reader: services.reader.clone(), catalog: services.catalog.clone(), key: services.key.clone() }
     }
 
@@ -35,7 +35,7 @@ impl TargetComparer {
     ///
     /// # Errors
     /// One for each target whose namespace would change, which would orphan its resources.
-    pub(in crate::forma) fn replacements(
+    pub(crate) fn replacements(
         &self,
         forma: &Forma,
         rows: &[Row],
@@ -67,7 +67,7 @@ impl TargetComparer {
     ///
     /// # Errors
     /// The same findings, for a project with an id that does not take over.
-    pub(in crate::forma) fn check_destroyed_targets(
+    pub(crate) fn check_destroyed_targets(
         &self,
         forma: &Forma,
         origin: &Origin,
@@ -108,7 +108,7 @@ impl TargetComparer {
 
     /// Whether a plan would ask for an approval only to take a checkout's path out of a root's target. That can wait for the
     /// next change.
-    pub(super) async fn can_wait(&self, plan: &Plan, rows: &[Row]) -> Result<bool, ControlError> {
+    pub(crate) async fn can_wait(&self, plan: &Plan, rows: &[Row]) -> Result<bool, ControlError> {
         let mut renamed = Vec::new();
         for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
             let row = rows.iter().find(|row| step.row.existing() == Some(&row.id));
@@ -140,7 +140,7 @@ pub(crate) fn mark(desired: &mut Desired, replacements: &TargetReplacements) {
 }
 
 /// Drops the targets that turned out to change only their address.
-pub(in crate::forma) fn still_replaced(
+pub(crate) fn still_replaced(
     mut replacements: TargetReplacements,
     desired: &Desired,
 ) -> TargetReplacements {

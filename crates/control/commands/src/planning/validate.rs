@@ -1,7 +1,7 @@
 //! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
 //! and by asking the plugins.
 
-use crate::forma::Formae;
+use crate::formae::Formae;
 use formwork_access::authorise;
 use formwork_core_model::group::{is_module_call, may_borrow_target};
 use formwork_core_model::{
@@ -90,13 +90,13 @@ impl Formae {
 }
 
 /// Checks a forma against schemas. It reads no state and no object.
-pub(in crate::forma) struct FormaValidator {
+pub(crate) struct FormaValidator {
     catalog: Arc<TypeCatalog>,
     pub(super) schemas: Option<Arc<dyn Schemas>>,
 }
 
 impl FormaValidator {
-    pub(in crate::forma) fn new(services: &Services) -> Self {
+    pub(crate) fn new(services: &Services) -> Self {
         Self { catalog: services.catalog.clone(), schemas: services.schemas.clone() }
     }
 
@@ -105,7 +105,7 @@ impl FormaValidator {
     ///
     /// # Errors
     /// Every problem, with its source location.
-    pub(in crate::forma) fn check_valid(
+    pub(crate) fn check_valid(
         &self,
         forma: &Forma,
         desired: &Desired,
@@ -153,7 +153,7 @@ fn no_terraform(call: &ResourceDesired) -> Diagnostic {
 }
 
 /// Rejects a forma that declares something twice. Evaluation does that for Pkl, but a forma may arrive as JSON.
-pub(in crate::forma) fn check_no_repetition(forma: &Forma) -> Result<(), ControlError> {
+pub(crate) fn check_no_repetition(forma: &Forma) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     for (error, first) in forma.repetitions() {
         let place = forma.source_map.place(&error.path);

@@ -18,7 +18,7 @@ pub struct Address<'a> {
 
 impl Address<'_> {
     /// The longest form. Labels and stacks may contain slashes, so names are compared whole and never split.
-    pub(in crate::forma) fn full(&self) -> String {
+    pub(crate) fn full(&self) -> String {
         format!("{}/{}/{}", self.stack, self.type_name, self.label)
     }
 
@@ -32,7 +32,7 @@ impl Address<'_> {
 }
 
 /// Whether `name` matches at least one of these resources.
-pub(in crate::forma) fn is_named(name: &str, all: &[Address<'_>]) -> bool {
+pub(crate) fn is_named(name: &str, all: &[Address<'_>]) -> bool {
     all.iter().any(|address| address.matches(name))
 }
 
@@ -110,7 +110,7 @@ fn in_only_call(name: &str, all: &[Address<'_>]) -> Option<String> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for another type, or a label that is not allowed.
-pub(in crate::forma) fn destination<'a>(
+pub(crate) fn destination<'a>(
     name: &'a str,
     source: Address<'a>,
     stacks: &[&'a str],

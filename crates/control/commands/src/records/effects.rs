@@ -1,13 +1,13 @@
 //! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
 //! stack policies.
 
-use super::plan::stack_labels;
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::stack_labels;
 use super::stacks::StackDoc;
 use super::stacks::guests::version_for_guests;
 use super::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
 use super::stacks::settings::SettingChange;
 use super::stacks::stacks_with;
-use super::{FormaPlanner, FormaStacks};
 use formwork_access::actors::{EXPIRER, RECONCILER};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose, TargetOwner};
@@ -32,7 +32,7 @@ pub(crate) struct Author {
 
 /// The policies that a request declares.
 #[derive(Default)]
-pub(super) struct PolicyEdits {
+pub(crate) struct PolicyEdits {
     /// Named policies by label; `None` deletes one.
     named: BTreeMap<String, Option<Json>>,
     /// The policies of stacks, by the stack's label.
@@ -42,7 +42,7 @@ pub(super) struct PolicyEdits {
 }
 
 impl PolicyEdits {
-    pub(super) fn of(forma: &Forma, mode: Mode) -> Self {
+    pub(crate) fn of(forma: &Forma, mode: Mode) -> Self {
         let named =
             forma.policies.iter().map(|policy| (policy.label.to_string(), Some(policy.config.clone())));
         let attached =
@@ -51,7 +51,7 @@ impl PolicyEdits {
     }
 
     /// The edits of a destroy that deletes these named policies.
-    pub(super) fn deleting(policies: &[SettingChange]) -> Self {
+    pub(crate) fn deleting(policies: &[SettingChange]) -> Self {
         Self { named: policies.iter().map(|change| (change.name.clone(), None)).collect(), ..Self::default() }
     }
 }
@@ -92,7 +92,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub(super) async fn cover_policies(
+    pub(crate) async fn cover_policies(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -162,7 +162,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub(super) async fn sign_policies(
+    pub(crate) async fn sign_policies(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
@@ -283,7 +283,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// `FORBIDDEN`, also if an author's credential is no longer valid.
-    pub(super) async fn cover_expiry(
+    pub(crate) async fn cover_expiry(
         &self,
         pipeline: &Arc<Pipeline>,
         expirer: &Principal,

@@ -1,6 +1,6 @@
 //! Reads a formation's outputs for the stacks that have looked them up.
 
-use crate::formation::{FormationDoc, FormationStatus};
+use super::formations::{FormationDoc, FormationStatus};
 use formwork_core_model::{Json, ProjectId};
 use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, Record as _, UniqueKey};

@@ -5,7 +5,7 @@
 //!
 //! A rebuilt declaration *follows* its row. `known` is a cache of the rows that were read for it.
 
-use crate::forma::FormaStacks;
+use crate::formae::FormaStacks;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, Subject, TargetRev, Visibility,
@@ -109,7 +109,7 @@ impl FormaStacks {
     }
 
     /// The rows that a row names only in its `dependsOn`. It takes no value from them, so it can outlive them.
-    pub(in crate::forma) async fn ordering_references(
+    pub(crate) async fn ordering_references(
         &self,
         project: &ProjectId,
         row: &Row,
@@ -258,7 +258,7 @@ fn is_current(reference: &Ref, referred: &[&Row]) -> bool {
 }
 
 /// Whether a reference has a row's stack, type and label.
-pub(in crate::forma) fn names(reference: &Ref, row: &Row) -> bool {
+pub(crate) fn names(reference: &Ref, row: &Row) -> bool {
     let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
         return false;
     };
@@ -266,7 +266,7 @@ pub(in crate::forma) fn names(reference: &Ref, row: &Row) -> bool {
 }
 
 /// Gives a reference the stack and label of a row.
-pub(in crate::forma) fn point_at(reference: &mut Ref, (key, row): &(StackKey, &Row)) {
+pub(crate) fn point_at(reference: &mut Ref, (key, row): &(StackKey, &Row)) {
     if let RefTarget::Resource { stack, label, .. } = &mut reference.to {
         *stack = Some(key.clone());
         *label = row.label.clone();
@@ -274,7 +274,7 @@ pub(in crate::forma) fn point_at(reference: &mut Ref, (key, row): &(StackKey, &R
 }
 
 /// Points an outdated reference that has no [referent](Row::referent) at the only row that it can mean.
-pub(in crate::forma) fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(StackKey, &Row)]) {
+pub(crate) fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(StackKey, &Row)]) {
     let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = reference.to.clone()
     else {
         return;
@@ -300,7 +300,7 @@ fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
 }
 
 /// The value that a reference to this part of a row resolves to.
-pub(in crate::forma) fn resolved_value(row: &Row, part: &RefPath) -> Option<Json> {
+pub(crate) fn resolved_value(row: &Row, part: &RefPath) -> Option<Json> {
     let object = row.current.as_ref()?;
     match part {
         RefPath::NativeId => Some(object.native_id.as_str().into()),

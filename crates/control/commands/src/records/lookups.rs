@@ -1,10 +1,10 @@
 //! The lookups that a forma was evaluated with: their checks in a plan, and their record in a stack.
 
-use super::{failed, too_early};
-use crate::forma::FormaStacks;
-use crate::forma::plan::stack_labels;
-use crate::forma::stacks::dependents::looking_up;
-use crate::forma::stacks::outputs::references;
+use crate::formae::FormaStacks;
+use crate::planning::stack_labels;
+use crate::planning::lookups::{failed, too_early};
+use super::stacks::dependents::looking_up;
+use super::stacks::outputs::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step};
@@ -25,7 +25,7 @@ fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
 ///
 /// # Errors
 /// `FORBIDDEN`, `VALIDATION_FAILED`.
-pub(in crate::forma) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), ControlError> {
+pub(crate) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), ControlError> {
     // Plans and stacks record a forma's lookups in the clear.
     let mut all = forma.lookups.iter().chain(forma.parts.iter().flat_map(|part| &part.lookups));
     if let Some(lookup) = all.find(|lookup| Lookup::names_values(&lookup.name)) {
@@ -68,7 +68,7 @@ pub(in crate::forma) async fn cover(clearance: &Clearance, forma: &Forma) -> Res
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn check_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
+pub(crate) fn check_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
     if !forma.selection.only.is_empty() {
         return Ok(());
     }
@@ -105,7 +105,7 @@ fn changes(step: &Step, reference: &Ref) -> bool {
 }
 
 /// The lookups of a stack's file as its record keeps them. Values that do not fit are left out.
-pub(in crate::forma) fn kept(forma: &Forma, stack: &str) -> Vec<Lookup> {
+pub(crate) fn kept(forma: &Forma, stack: &str) -> Vec<Lookup> {
     let mut room = MAX_KEPT_BYTES;
     let mut kept = Vec::new();
     for lookup in forma.lookups_of(stack) {
@@ -140,7 +140,7 @@ impl FormaStacks {
     }
 
     /// Whether a stack that the caller may plan was applied with this lookup.
-    pub(super) async fn was_applied(
+    pub(crate) async fn was_applied(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

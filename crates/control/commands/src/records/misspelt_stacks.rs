@@ -1,8 +1,8 @@
 //! Suggests a stack for a reference to one that is misspelt. The planner cannot: it sees only the stacks that a forma
 //! names.
 
-use super::FormaPlanInput;
-use crate::forma::{FormaPlanner, FormaStacks};
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest, is_target_stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -10,11 +10,11 @@ use formwork_services::query::Query;
 use std::collections::BTreeSet;
 
 /// The labels of the stacks in a request.
-pub(in crate::forma) struct StackLabels {
+pub(crate) struct StackLabels {
     /// Those that it declares.
-    pub(in crate::forma) declared: BTreeSet<String>,
+    pub(crate) declared: BTreeSet<String>,
     /// Those that it refers to.
-    pub(in crate::forma) referred: BTreeSet<String>,
+    pub(crate) referred: BTreeSet<String>,
 }
 
 /// Whether a diagnostic reports that this stack, or a resource in it, does not exist.
@@ -25,7 +25,7 @@ fn is_about(diagnostic: &Diagnostic, stack: &str) -> bool {
 impl StackLabels {
     /// Adds the nearest stack as a hint to each diagnostic about an unknown one. The hints depend only on the request
     /// and on the stacks that the caller may list, so they reveal no other.
-    pub(in crate::forma) async fn suggest(
+    pub(crate) async fn suggest(
         self,
         stacks: &FormaStacks,
         principal: &Principal,

@@ -5,8 +5,8 @@
 //!
 //! A *project* here is a directory of Pkl files, and an *environment* is one of its sets of variables, such as `prod`.
 
-use crate::forma::stacks::{STACK, StackDoc, StackRecord, all_stacks};
-use crate::formation::{FormationRecord, FormationStatus, live_formations};
+use super::formations::{FormationRecord, FormationStatus, live_formations};
+use super::stacks::{STACK, StackDoc, StackRecord, all_stacks};
 use formwork_access::authorise;
 use formwork_access::operations::stacks_of;
 use formwork_access::stacks::{LIST, stack_request};

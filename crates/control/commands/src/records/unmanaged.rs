@@ -1,6 +1,6 @@
 //! The records of unmanaged objects that discovery found.
 
-use crate::forma::FormaStacks;
+use crate::formae::FormaStacks;
 use formwork_core_model::{
     ContentHint, NativeId, PluginHints, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName,
     sha256_hex, target_stack,
@@ -52,13 +52,13 @@ impl FormaStacks {
     }
 
     /// Whether the project has any records.
-    pub(in crate::forma) async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
+    pub(crate) async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
         let query = ListQuery { limit: 1, ..records(project, None) };
         Ok(self.reader.objects(&query).await?.total > 0)
     }
 
     /// The id of the unmanaged object that a declaration names, if discovery found one.
-    pub(in crate::forma) async fn discovered_id(
+    pub(crate) async fn discovered_id(
         &self,
         project: &ProjectId,
         resource: &ResourceDesired,

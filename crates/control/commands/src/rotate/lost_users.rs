@@ -1,8 +1,8 @@
 //! Finds the users of a generator whose replacement has stopped between its delete and its create, or whose secret a patch
 //! has replaced. The state no longer has their declarations, so no rotation reaches them.
 
-use crate::forma::Formae;
-use crate::forma::stacks::all_stacks;
+use crate::formae::Formae;
+use crate::records::stacks::all_stacks;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row, mask};
 use formwork_deploy::authorise::Clearance;
 use formwork_planner::PatchMark;
@@ -27,7 +27,7 @@ impl Formae {
     }
 
     /// A warning for each of them. A refusal could last for ever, since such a row stays if its resource leaves the source.
-    pub(in crate::forma) async fn lost_user_warnings(
+    pub(crate) async fn lost_user_warnings(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

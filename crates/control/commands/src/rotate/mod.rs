@@ -1,11 +1,15 @@
 //! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
 
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::plan::checks::CommandChecks;
-use crate::forma::plan::command::Command;
-use crate::forma::start::show_or_start;
-use crate::forma::state::address::{Address, find};
-use crate::forma::{AppliedForma, Formae};
+pub mod list;
+mod lost_users;
+
+use crate::apply::AppliedForma;
+use crate::formae::Formae;
+use crate::planning::FormaPlanInput;
+use crate::planning::checks::CommandChecks;
+use crate::planning::command::Command;
+use crate::records::address::{Address, find};
+use crate::start::show_or_start;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Desired, OnFailure, OperationKind, ProjectId, Row};
@@ -77,7 +81,7 @@ impl Formae {
     }
 
     /// Plans the rotation of a generator, and assesses its plan.
-    pub(in crate::forma) async fn assess_rotation<'a>(
+    pub(crate) async fn assess_rotation<'a>(
         &self,
         clearance: &'a Clearance,
         project: &ProjectId,

@@ -1,7 +1,7 @@
 //! Compares a forma with the stored state and with its objects. No plan comes of it, so no guard can refuse it.
 
-use crate::forma::Formae;
-use crate::forma::plan::FormaPlanInput;
+use crate::formae::Formae;
+use crate::planning::FormaPlanInput;
 use formwork_access::authorise;
 use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
@@ -72,7 +72,7 @@ impl Formae {
             let mut input = FormaPlanInput::new(desired(forma, &request));
             let targets = self.reader.rows(&target_stack(&project)).await?;
             clearance.authorise_declared(&input.desired, &targets).await?;
-            crate::forma::secrets::secret_settings::seal(&mut input.desired, forma, &targets);
+            crate::planning::secret_settings::seal(&mut input.desired, forma, &targets);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             // Authorise again, since the loaded rows show what the references lead to.
             clearance.authorise_declared(&input.desired, &input.rows).await?;
@@ -131,7 +131,7 @@ impl Formae {
             Some(output) => Round { result: Ok(output), questions: Vec::new() },
             None => plan_with(&input.request(&self.planner), &Opinions::default()),
         };
-        let output = result.map_err(|found| crate::forma::plan::safeguards::unplannable(&found))?;
+        let output = result.map_err(|found| crate::planning::safeguards::unplannable(&found))?;
         let observer = &self.pipeline.observer;
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows.clone()).await?;
         prepared.observed.clone_from(&input.observed);

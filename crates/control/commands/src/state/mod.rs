@@ -3,22 +3,19 @@
 //! The submodules address, move and compare rows, rebuild declarations from them, and keep the records of unmanaged
 //! objects and reaped targets.
 
-pub mod address;
 pub mod divergences;
-pub mod from_rows;
-pub mod reaped;
+pub mod objects;
+pub mod readable_outputs;
 pub mod state_move;
-pub mod unmanaged;
 
-use super::State;
-use super::objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
-use super::stacks::NamedStack;
-use super::stacks::origin::Origin;
-use super::stacks::settings::planned_stack;
+use crate::apply::AppliedForma;
+use crate::formae::State;
+use crate::records::address::{Address, find, self};
+use crate::records::stacks::{NamedStack, StackRecord, listable};
+use crate::records::stacks::origin::Origin;
+use crate::records::stacks::settings::planned_stack;
+use objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
 use super::start::show_or_start;
-use crate::forma::AppliedForma;
-use crate::forma::stacks::{StackRecord, listable};
-use address::{Address, find};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{
@@ -82,7 +79,7 @@ pub struct ForgetResources {
 pub type ListedRow = (String, Row);
 
 /// The stack, type and label of a listed row.
-pub(super) fn address((stack, row): &ListedRow) -> Address<'_> {
+pub(crate) fn address((stack, row): &ListedRow) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
 }
 
@@ -180,7 +177,7 @@ fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
 
 impl State {
     /// The live rows of the stacks that the caller may list, by stack, label and type.
-    pub(super) async fn listed_rows(
+    pub(crate) async fn listed_rows(
         &self,
         principal: &Principal,
         project: &ProjectId,
@@ -200,7 +197,7 @@ impl State {
     }
 
     /// The row that an address matches, for a command that edits the state.
-    pub(super) async fn row_to_edit<'r>(
+    pub(crate) async fn row_to_edit<'r>(
         &self,
         principal: &Principal,
         project: &ProjectId,
@@ -215,7 +212,7 @@ impl State {
     }
 
     /// Rejects an address that begins with the name or the id of a formation that the caller may read.
-    pub(super) async fn check_no_formation(
+    pub(crate) async fn check_no_formation(
         &self,
         principal: &Principal,
         project: &ProjectId,

@@ -1,6 +1,6 @@
 //! All outputs of one stack that a caller may read, for a client that cannot ask for the secret ones singly.
 
-use crate::forma::State;
+use crate::formae::State;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
 use formwork_core_model::{ErrorCode, Json, ProjectId, Secret};

@@ -3,13 +3,14 @@
 //! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
 //! Outputs refer to resources by name and are rewritten.
 
-use super::address::{Address, destination};
+use crate::apply::AppliedForma;
+use crate::formae::State;
+use crate::records::address::{Address, destination};
+use crate::records::stacks::{NamedStack, RecordChanges, StackDoc};
+use crate::records::stacks::origin::Origin;
+use crate::records::stacks::settings::{SettingChange, self};
+use crate::start::show_or_start;
 use super::{ListedRow, address};
-use crate::forma::stacks::origin::Origin;
-use crate::forma::stacks::settings::{self, SettingChange};
-use crate::forma::stacks::{NamedStack, RecordChanges, StackDoc};
-use crate::forma::start::show_or_start;
-use crate::forma::{AppliedForma, State};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, stack_request};
 use formwork_core_model::{
@@ -145,7 +146,7 @@ impl State {
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last
     /// resource is removed when the operation ends, so its outputs move with the resource.
-    pub(in crate::forma) async fn records_after_move(
+    pub(crate) async fn records_after_move(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

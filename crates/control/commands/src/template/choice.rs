@@ -1,9 +1,9 @@
 //! Chooses the template and the parameters that a request deploys.
 
+use crate::records::formations::{FormationRecord, FormationStatus, open_template};
 use super::Formations;
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
-use super::record::{FormationRecord, FormationStatus, open_template};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_formation::Supplied;
 use formwork_services::error::ControlError;
@@ -11,7 +11,7 @@ use formwork_services::request::input::{Parameters, TemplateInput, supplied};
 
 /// The members of a request that say what to deploy.
 pub(super) struct TemplateRequest<'a> {
-    pub(super) template: Option<TemplateInput>,
+    pub(crate) template: Option<TemplateInput>,
     pub(super) revision: Option<u64>,
     pub(super) parameters: Option<&'a Parameters>,
 }

@@ -6,7 +6,7 @@
 //! Only what the last successful deploy or a later one declared is removed. An object may have been sent more: earlier
 //! releases kept every omitted property, and an import counts all live ones as sent.
 
-use super::declared_properties::DeclaredProperties;
+use crate::records::formations::declared_properties::DeclaredProperties;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Json, Observation, Ownership, Path,
     ResourceDesired, Row, RowId,
@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The earlier declarations of a template's resources.
 pub(super) struct EarlierDeclarations<'a> {
     /// The stored template.
-    pub(super) template: &'a Json,
+    pub(crate) template: &'a Json,
     pub(super) declared: &'a DeclaredProperties,
     /// The row of each resource of the new template, in their order.
-    pub(super) rows: Vec<Option<&'a Row>>,
+    pub(crate) rows: Vec<Option<&'a Row>>,
 }
 
 impl EarlierDeclarations<'_> {
@@ -35,7 +35,7 @@ impl EarlierDeclarations<'_> {
 /// The write-only secrets that a deploy keeps, although its template lacks them.
 #[derive(Default)]
 pub(super) struct KeptSecrets {
-    pub(super) names: BTreeMap<RowId, BTreeSet<String>>,
+    pub(crate) names: BTreeMap<RowId, BTreeSet<String>>,
     pub(super) warnings: Vec<Diagnostic>,
 }
 

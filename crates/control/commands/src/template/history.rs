@@ -2,8 +2,8 @@
 //! kept. Each is written in the transaction that ends its deploy, so neither exists without the
 //! other.
 
+use crate::records::formations::{FormationDoc, FormationRecord, open_template};
 use super::notes::NO_ECHO;
-use super::record::{FormationDoc, FormationRecord, open_template};
 use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
 use super::{FormationRecords, FormationViews};

@@ -2,27 +2,25 @@
 
 mod checks;
 mod choice;
-mod declared_properties;
 mod deploy;
 mod destroy;
 mod discover;
 mod dropped_properties;
 mod earlier_parameters;
 mod failed_reads;
-mod former_ids;
 mod graph;
 mod history;
 mod kept_properties;
 mod masked;
 pub mod notes;
 mod older_objects;
+mod owner;
 mod phases;
 mod plan;
 mod prepare;
 mod project_defaults;
 mod purge;
-mod record;
-mod retry;
+pub(crate) mod retry;
 mod returns;
 mod revision_secrets;
 mod saved;
@@ -32,7 +30,6 @@ mod targets;
 mod validate;
 mod view;
 
-pub use declared_properties::DeclaredProperties;
 pub use deploy::{CreateFormation, Deploy, UpdateFormation};
 pub use discover::DiscoveryScope;
 pub use graph::{GraphEdgeView, GraphNodeView, GraphView};
@@ -41,10 +38,6 @@ pub(crate) use masked::MaskedTemplates;
 pub use plan::{ObservePolicy, PlanFormation};
 pub(crate) use plan::{PLACEHOLDER_ID, UNNAMED};
 pub use purge::{Purge, PurgedFormation};
-pub use record::{
-    FormationDoc, FormationRecord, FormationStatus, PendingDeploy, TYPE as FORMATION, live_formations,
-    live_in, live_link, live_names,
-};
 pub use retry::FailedDeploy;
 pub use returns::Lineage;
 pub use saved::SavedPlanView;

@@ -1,8 +1,8 @@
 //! Keeps projects, and the environments of one, from deploying over each other's formations.
 
-use crate::forma::Origin;
-use crate::forma::stacks::StackDoc;
-use crate::formation::FormationDoc;
+use crate::records::formations::FormationDoc;
+use crate::records::stacks::StackDoc;
+use crate::records::stacks::origin::Origin;
 use formwork_core_model::{Mode, Plan};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::shared::steps::deletes_for_good;

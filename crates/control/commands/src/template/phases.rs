@@ -2,12 +2,12 @@
 //!
 //! A *consultation* holds the reads and the answers of providers for one plan.
 
+use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
+use crate::records::formations::FormationRecord;
 use super::dropped_properties::{EarlierDeclarations, KeptSecrets, keep_write_only, mark_for_removal};
 use super::plan::{FormationPlanInput, ObservePolicy, PLACEHOLDER_ID, TemplateSource};
 use super::prepare::CheckedTemplate;
-use super::record::FormationRecord;
 use super::{Templates, kept_properties};
-use crate::planning::{ObjectReader, admit_declarations, request_from_rows};
 use formwork_core_model::{
     Desired, Diagnostic, InstanceKey, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row,
     RowId, Severity, StackKey,
@@ -94,7 +94,7 @@ impl TemplatePlanner {
         let planned = Box::pin(self.plan(checked, plan_input, loaded)).await?;
         let prepared = Box::pin(self.prepare(checked, plan_input, planned)).await?;
         if let Some(record) = plan_input.existing {
-            crate::formation_owner::check_deletes(&record.doc, plan_input.options, &prepared.plan)?;
+            super::owner::check_deletes(&record.doc, plan_input.options, &prepared.plan)?;
         }
         Ok(prepared)
     }

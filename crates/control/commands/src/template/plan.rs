@@ -1,13 +1,8 @@
 //! Plans a deploy without changing anything.
 
-use super::Formations;
-use super::checks::DeployChecks;
-use super::choice::{ChosenTemplate, TemplateRequest};
-use super::record::FormationRecord;
-use super::saved::SavePlan;
-use crate::forma::PlannedForma;
-use crate::formation_owner::claim;
-use formwork_access::authorise::{self, AccessRequest};
+use crate::planning::PlannedForma;
+use crate::records::formations::FormationRecord;
+use formwork_access::authorise::{AccessRequest, self};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{ErrorCode, OnFailure, Plan, ProjectId, StackId, StackKey};
 use formwork_deploy::assess::AssessRequest;
@@ -22,6 +17,11 @@ use formwork_services::error::ControlError;
 use formwork_services::request::input::{Parameters, TemplateInput};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
+use super::Formations;
+use super::checks::DeployChecks;
+use super::choice::{ChosenTemplate, TemplateRequest};
+use super::owner::claim;
+use super::saved::SavePlan;
 
 /// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
 /// substituted only when the plan is applied.

@@ -1,7 +1,7 @@
 //! The last deploy of a formation, if it has failed. A request without a template repeats it.
 
+use crate::records::formations::PendingDeploy;
 use super::notes::NO_ECHO;
-use super::record::PendingDeploy;
 use formwork_core_model::{Certainty, ErrorCode, Json, PlannedLeaf, Sealed, Step, Stored};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_engine::Ending;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// The inputs of a deploy that has failed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailedDeploy {
-    pub(super) template: Sealed,
+    pub(crate) template: Sealed,
     pub(super) origin: TemplateOrigin,
     /// The parameters that were passed, as a formation records them: without the values of secret ones.
     parameters: JsonMap,

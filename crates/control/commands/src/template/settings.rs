@@ -3,7 +3,7 @@
 use super::Formations;
 use super::notes::NO_ECHO;
 use super::plan::FormationPlanInput;
-use crate::forma::stacks::settings::SettingChange;
+use crate::records::stacks::settings::SettingChange;
 use formwork_access::authorise;
 use formwork_core_model::Json;
 use formwork_deploy::assess::Preview;

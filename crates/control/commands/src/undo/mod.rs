@@ -5,12 +5,13 @@
 //! it is *adjusted* to send the values themselves, while the state records it as it was.
 
 pub(super) mod added;
-pub(super) mod created;
 pub(super) mod drift;
 mod references;
+pub mod restore;
+pub mod rollback;
 pub(super) mod shared_secrets;
 
-pub(super) use references::{Pinning, pin_references};
+pub(crate) use references::{Pinning, pin_references};
 
 use formwork_core_model::{
     Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,
@@ -21,11 +22,11 @@ use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use std::collections::BTreeMap;
 
 /// The adjustments of a plan's declarations, by the rows that they were rebuilt from.
-pub(super) type Adjustments = BTreeMap<RowId, Adjustment>;
+pub(crate) type Adjustments = BTreeMap<RowId, Adjustment>;
 
 /// The values that one earlier declaration sends in place of its own.
 #[derive(Clone)]
-pub(super) struct Adjustment {
+pub(crate) struct Adjustment {
     /// The record of the object that the declaration was rebuilt from.
     earlier: Object,
     /// The declaration's own `dependsOn`.
@@ -34,7 +35,7 @@ pub(super) struct Adjustment {
 }
 
 impl Adjustment {
-    pub(super) fn new(resource: &ResourceDesired, earlier: Object) -> Self {
+    pub(crate) fn new(resource: &ResourceDesired, earlier: Object) -> Self {
         Self {
             earlier,
             depends_on: resource.metadata.lifecycle().depends_on.clone(),
@@ -44,7 +45,7 @@ impl Adjustment {
 
     /// Makes a declaration send a value at a path, or omit it. Returns false, and changes nothing, if the value has a secret
     /// that the declaration lacks.
-    pub(super) fn set(
+    pub(crate) fn set(
         &mut self,
         resource: &mut ResourceDesired,
         path: &Path,
@@ -67,7 +68,7 @@ impl Adjustment {
     }
 
     /// Like [`set`](Self::set), for a value that is drift afterwards.
-    pub(super) fn set_as_drift(
+    pub(crate) fn set_as_drift(
         &mut self,
         resource: &mut ResourceDesired,
         path: &Path,
@@ -83,7 +84,7 @@ impl Adjustment {
     }
 
     /// Like [`set`](Self::set), for a value that the state is to record as it is sent.
-    pub(super) fn set_as_declared(
+    pub(crate) fn set_as_declared(
         &mut self,
         resource: &mut ResourceDesired,
         path: &Path,
@@ -96,13 +97,13 @@ impl Adjustment {
     }
 
     /// Whether a value was set at, in or around a path.
-    pub(super) fn overlaps(&self, path: &Path) -> bool {
+    pub(crate) fn overlaps(&self, path: &Path) -> bool {
         self.recorded.sent.iter().any(|(own, _)| own.contains(path) || path.contains(own))
     }
 }
 
 /// Makes the steps of a plan record their declarations without the adjustments.
-pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments: &Adjustments) {
+pub(crate) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments: &Adjustments) {
     let mut adjusted = BTreeMap::new();
     for stack in &desired.stacks {
         for resource in &stack.resources {
@@ -123,7 +124,7 @@ pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments:
 }
 
 /// The row that a declaration was rebuilt from.
-pub(super) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
+pub(crate) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
     match Subject::at(&resource.path)? {
         Subject::Row(row) => Some(row),
         Subject::New(..) => None,
@@ -131,7 +132,7 @@ pub(super) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
 }
 
 /// The resources that a value refers to.
-pub(super) fn referred_in(value: &Expr) -> Vec<RefTarget> {
+pub(crate) fn referred_in(value: &Expr) -> Vec<RefTarget> {
     let mut referred = Vec::new();
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| referred.push(reference.to.clone())));
     referred

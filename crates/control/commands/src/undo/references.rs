@@ -1,9 +1,9 @@
 //! *Pins* the references of earlier declarations that lead to other values by now: they send the values that they had.
 
+use crate::formae::FormaPlanner;
+use crate::planning::FormaPlanInput;
+use crate::records::from_rows::by_id;
 use super::{Adjustments, key_in, referred_in, source_row};
-use crate::forma::FormaPlanner;
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::state::from_rows::by_id;
 use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The references that may be pinned. One to a secret never is, since the state has only its digest.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::forma) enum Pinning {
+pub(crate) enum Pinning {
     /// All but those to an object that is created again, and so may have another id.
     All,
     /// Those to data sources and to other stacks, if their values are known and the earlier ones name no object that is gone.
@@ -25,14 +25,14 @@ pub(in crate::forma) enum Pinning {
 
 /// The references that lead to other values by now, by resource and path.
 #[derive(Default)]
-pub(in crate::forma) struct ChangedReferences {
-    pub(in crate::forma) pinned: Vec<(Label, Path)>,
+pub(crate) struct ChangedReferences {
+    pub(crate) pinned: Vec<(Label, Path)>,
     /// Those that keep their present values, because the objects that they name were replaced or renamed.
-    pub(in crate::forma) followed: Vec<(Label, Path)>,
+    pub(crate) followed: Vec<(Label, Path)>,
 }
 
 /// Pins the references of a loaded input. A trial plan shows their present values.
-pub(in crate::forma) async fn pin_references(
+pub(crate) async fn pin_references(
     planner: &FormaPlanner,
     clearance: &Clearance,
     input: &mut FormaPlanInput,

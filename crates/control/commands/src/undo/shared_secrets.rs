@@ -6,14 +6,14 @@ use formwork_deploy::shared::secrets::kept_secrecy::sent;
 
 /// The resources from which both rows take a secret. One of the two must have it as a whole value, since a text may refer to a
 /// resource for something else.
-pub(in crate::forma) fn shared_sources(left: &Row, right: &Row) -> Vec<RowId> {
+pub(crate) fn shared_sources(left: &Row, right: &Row) -> Vec<RowId> {
     let mut sources = [left, right].map(held_sources).concat();
     sources.retain(|source| may_take_secret(left, source) && may_take_secret(right, source));
     sources
 }
 
 /// Whether a row has a secret of `source` as a whole value, or refers to `source` and has a secret text.
-pub(in crate::forma) fn may_take_secret(row: &Row, source: &RowId) -> bool {
+pub(crate) fn may_take_secret(row: &Row, source: &RowId) -> bool {
     let Some(properties) = sent(row) else { return false };
     let mut has_text = false;
     properties.for_each_leaf(&mut |_, leaf| has_text |= matches!(leaf, StoredLeaf::Digest(_)));

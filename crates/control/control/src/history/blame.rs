@@ -10,9 +10,9 @@ use super::object_blame::Sought;
 use formwork_access::authorise;
 use formwork_access::operations::{follows, may_see_values};
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::forma::objects::{entry_of, find_shown_objects, objects_of};
-use formwork_commands::forma::state::{StateEntry, entry, find_row};
-use formwork_commands::formation::Formations;
+use formwork_commands::state::objects::{entry_of, find_shown_objects, objects_of};
+use formwork_commands::state::{StateEntry, entry, find_row};
+use formwork_commands::template::Formations;
 use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, mask, same, target_stack,

@@ -4,10 +4,10 @@ use super::History;
 use super::objects::ObjectTrail;
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, PLAN, stack_request};
-use formwork_commands::forma::objects::find_shown_objects;
-use formwork_commands::forma::state::{ListedRow, find_row};
+use formwork_commands::state::objects::find_shown_objects;
+use formwork_commands::state::{ListedRow, find_row};
 use formwork_commands::operations::{CommandList, CommandQuery};
-use formwork_commands::selection::{SelectedOperations, covers_formation};
+use formwork_commands::records::selection::{SelectedOperations, covers_formation};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
 use formwork_deploy::shared::history::HistorySubject;
 use formwork_forma_model::stack_id;
@@ -176,7 +176,7 @@ impl History {
         {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
-        for record in formwork_commands::formation::live_formations(&*self.reader, project).await? {
+        for record in formwork_commands::records::formations::live_formations(&*self.reader, project).await? {
             if authorise::may(principal, &record.access_request("formations:GetFormation"))
                 && covers_formation(principal, &record, &[])?
             {

@@ -13,8 +13,9 @@ pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
 use formwork_access::operations::may_see_values;
-use formwork_commands::forma::{FormaStacks, PlannedForma};
-use formwork_commands::formation::FormationRecords;
+use formwork_commands::formae::FormaStacks;
+use formwork_commands::planning::PlannedForma;
+use formwork_commands::template::FormationRecords;
 use formwork_commands::operations::Operations;
 use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
 use formwork_deploy::describe::changes::StoredSettings;
@@ -148,7 +149,7 @@ impl History {
             planned
                 .settings
                 .iter_mut()
-                .for_each(formwork_commands::forma::stacks::settings::SettingChange::hide_users);
+                .for_each(formwork_commands::records::stacks::settings::SettingChange::hide_users);
             self.conceal_settings(&record, &mut planned, &secrets).await?;
             Ok(planned)
         })

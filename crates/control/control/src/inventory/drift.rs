@@ -3,10 +3,10 @@
 use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::{StackRef, WatchedStacks};
-use formwork_commands::forma::state::reaped::ReapedTargets;
-use formwork_commands::forma::upstream::{ChangedUpstream, Upstreams};
-use formwork_commands::forma::{FormaPlanner, FormaStacks, Formae};
-use formwork_commands::formation::FormationRecords;
+use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
+use formwork_commands::formae::{FormaPlanner, FormaStacks, Formae};
+use formwork_commands::template::FormationRecords;
 use formwork_core_model::{
     Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,
 };
@@ -166,7 +166,7 @@ impl DriftReports {
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            formwork_commands::selection::check_stack_environment(clearance, &record.doc)?;
+            formwork_commands::records::selection::check_stack_environment(clearance, &record.doc)?;
             self.drift_of(clearance, &project, &stack.id, label, source).await
         })
     }

@@ -2,8 +2,8 @@
 
 use super::Inventory;
 use formwork_access::authorise;
-use formwork_commands::forma::state::{ListedRow, StateEntry, entry, find_row};
-use formwork_commands::formation::Formations;
+use formwork_commands::state::{ListedRow, StateEntry, entry, find_row};
+use formwork_commands::template::Formations;
 use formwork_core_model::{Row, StackId};
 use formwork_deploy::shared::secrets::attributes::shown_attributes;
 use formwork_identity::Principal;

@@ -4,9 +4,9 @@ use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_background::health::TargetHealth;
-use formwork_commands::forma::stacks::StackRecord;
-use formwork_commands::forma::stacks::policies::label_of;
-use formwork_commands::forma::state::unmanaged::{UnmanagedDoc, found_id};
+use formwork_commands::records::stacks::StackRecord;
+use formwork_commands::records::stacks::policies::label_of;
+use formwork_commands::records::unmanaged::{UnmanagedDoc, found_id};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
@@ -292,7 +292,7 @@ impl Inventory {
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(principal, project).await?;
         unlisted.extend(
-            formwork_commands::selection::targets_of_others(&*self.reader, principal, project).await?,
+            formwork_commands::records::selection::targets_of_others(&*self.reader, principal, project).await?,
         );
         Ok(unlisted)
     }

@@ -20,8 +20,8 @@ pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
 use formwork_background::health::HealthMonitor;
-use formwork_commands::forma::FormaStacks;
-use formwork_commands::formation::FormationViews;
+use formwork_commands::formae::FormaStacks;
+use formwork_commands::template::FormationViews;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;

@@ -4,7 +4,7 @@ use super::Inventory;
 use crate::inventory::InventoryQuery;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
-use formwork_commands::formation::live_formations;
+use formwork_commands::records::formations::live_formations;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;

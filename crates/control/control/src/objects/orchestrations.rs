@@ -3,7 +3,7 @@
 use super::Resources;
 use super::resources::named_project;
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_commands::formation::Validation;
+use formwork_commands::template::Validation;
 use formwork_core_model::{Json, ProjectId};
 use formwork_iam::Srn;
 use formwork_identity::Principal;

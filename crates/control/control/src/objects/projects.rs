@@ -211,7 +211,7 @@ impl Projects {
                 // Every create checks in its own transaction that the project exists, so none can slip in
                 // between this check and the delete.
                 for type_name in
-                    types.iter().map(String::as_str).chain(["formation", formwork_commands::forma::STACK])
+                    types.iter().map(String::as_str).chain(["formation", formwork_commands::records::stacks::STACK])
                 {
                     check_has_none(tx, &project, type_name)?;
                 }
@@ -315,7 +315,7 @@ async fn insert_project(
 
 /// Fails if a project has any object of a type.
 fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
-    let live = (type_name == "formation").then(formwork_commands::formation::live_link);
+    let live = (type_name == "formation").then(formwork_commands::records::formations::live_link);
     let query = ListQuery::of_type(type_name).in_project(project).linked(live).page(1, 0);
     let total = tx.list(&query)?.total;
     if total == 0 {

@@ -2,7 +2,7 @@
 
 use super::{Overview, VisibleStack};
 use formwork_access::authorise;
-use formwork_commands::forma::state::{ListedRow, find_row};
+use formwork_commands::state::{ListedRow, find_row};
 use formwork_core_model::{ProjectId, RowId, RowStatus};
 use formwork_deploy::observe::drift::DriftFound;
 use formwork_identity::Principal;

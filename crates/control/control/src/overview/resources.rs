@@ -2,8 +2,8 @@
 
 use super::Overview;
 use formwork_access::authorise;
-use formwork_commands::forma::objects::objects_of;
-use formwork_commands::forma::state::{StateEntry, entry};
+use formwork_commands::state::objects::objects_of;
+use formwork_commands::state::{StateEntry, entry};
 use formwork_core_model::{NativeId, ProjectId};
 use formwork_deploy::observe::drift::ResourceDrift;
 use formwork_deploy::observe::pasted::SecretSources;

@@ -121,8 +121,8 @@ fn files_with(folder: &str, text: &str) -> Vec<String> {
 
 #[test]
 fn the_front_ends_do_not_use_each_other() {
-    assert_eq!(files_with("commands/src/forma/", "crate::formation::"), [""; 0]);
-    assert_eq!(files_with("commands/src/formation/", "crate::forma::"), [""; 0]);
+    assert_eq!(files_with("commands/src/formae/", "crate::formation::"), [""; 0]);
+    assert_eq!(files_with("commands/src/template/", "crate::forma::"), [""; 0]);
     assert_eq!(files_with("commands/src/operations/", "crate::forma"), [""; 0]);
 }
 

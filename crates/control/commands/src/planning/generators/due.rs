@@ -1,10 +1,10 @@
 //! Finds the rotations that are due or unfinished, and adds them to the input of a plan.
 
+use crate::apply::pending_rotations::{PendingRotation, PendingWork, RotationChoice};
+use crate::formae::FormaPlanner;
+use crate::planning::FormaPlanInput;
 use super::holders::publishes;
-use super::pending::{PendingRotation, PendingWork, RotationChoice};
 use super::resources;
-use crate::forma::FormaPlanner;
-use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
@@ -19,19 +19,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Finds the work that the schedules of generators ask for.
-pub(in crate::forma) struct RotationFinder {
-    pub(super) planner: Arc<FormaPlanner>,
-    pub(super) reader: Arc<dyn Reader>,
+pub(crate) struct RotationFinder {
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) reader: Arc<dyn Reader>,
     clock: Arc<dyn Clock>,
 }
 
 impl RotationFinder {
-    pub(in crate::forma) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
+    pub(crate) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
         Self { planner: planner.clone(), reader: services.reader.clone(), clock: services.clock.clone() }
     }
 
     /// Finishes the earlier rotations of the desired generators, and begins those that are due.
-    pub(in crate::forma) async fn add_due_rotations(
+    pub(crate) async fn add_due_rotations(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,
@@ -43,7 +43,7 @@ impl RotationFinder {
     }
 
     /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
-    pub(in crate::forma) async fn add_chosen_rotations(
+    pub(crate) async fn add_chosen_rotations(
         &self,
         clearance: &Clearance,
         input: &mut FormaPlanInput,

@@ -2,10 +2,10 @@
 //!
 //! They are the generator's *followers*. One is *behind* if it has an older value.
 
+use crate::formae::FormaPlanner;
+use crate::planning::FormaPlanInput;
 use super::readers::{has_earlier_value, readers_of, waiting_groups};
 use super::{RotationFinder, key_of_resource, key_of_row, referent};
-use crate::forma::FormaPlanner;
-use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
     Action, Catalog as _, Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same,
@@ -22,7 +22,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if `--exclude` names one of them.
-pub(in crate::forma) async fn new_followers(
+pub(crate) async fn new_followers(
     planner: &FormaPlanner,
     input: &mut FormaPlanInput,
     plan: &Plan,
@@ -61,7 +61,7 @@ pub(in crate::forma) async fn new_followers(
 
 impl RotationFinder {
     /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
-    pub(super) async fn rows_behind(
+    pub(crate) async fn rows_behind(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

@@ -1,16 +1,16 @@
 //! Finds the *holders*: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
 //! It updates them last, like the other objects that only store a secret for clients.
 
+use crate::planning::FormaPlanInput;
 use super::key_of_resource;
 use super::rotating::generated;
-use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::group::type_in;
 use formwork_core_model::{Catalog as _, ImmutableRule, LookupRule, Metadata, ReplaceOrder, TypeName};
 use formwork_forma_model::Annotations;
 use formwork_services::types::catalog::TypeCatalog;
 
 /// Whether a resource's own object is a holder. Its declaration takes precedence over its type.
-pub(in crate::forma) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+pub(crate) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
     let declared = Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(None));
     let is_replaceable = catalog
         .get(type_name)
@@ -19,7 +19,7 @@ pub(in crate::forma) fn is_holder(type_name: &TypeName, metadata: &Metadata, cat
 }
 
 /// Whether the object at an address in a group is a holder.
-pub(in crate::forma) fn is_inner_holder(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+pub(crate) fn is_inner_holder(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
     let declared =
         Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(Some(address)));
     declared.unwrap_or_else(|| catalog.hints().holds_only_secret(type_in(address)))

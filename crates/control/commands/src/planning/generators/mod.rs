@@ -6,12 +6,9 @@ mod due;
 mod followers;
 mod holders;
 mod keepers;
-mod list;
-mod lost_users;
 mod new_bindings;
-mod obstacles;
+pub(crate) mod obstacles;
 mod own_login;
-mod pending;
 mod readers;
 mod replacements;
 mod rotating;
@@ -19,17 +16,16 @@ mod stand_ins;
 mod texts;
 mod versions;
 
-pub(super) use due::RotationFinder;
-pub(super) use followers::new_followers;
-pub(super) use holders::{is_holder, is_inner_holder};
-pub use list::{GeneratorUser, ListedGenerator};
-pub(super) use pending::RotationChoice;
-pub(super) use readers::check_readers_follow;
+pub(crate) use due::RotationFinder;
+pub(crate) use followers::new_followers;
+pub(crate) use holders::{is_holder, is_inner_holder};
+pub(crate) use readers::check_readers_follow;
 pub(crate) use replacements::lost_objects;
-pub(super) use texts::TextReader;
+pub(crate) use texts::TextReader;
 
-use super::FormaPlanner;
-use super::plan::FormaPlanInput;
+use crate::apply::pending_rotations::{PendingRotation, PendingWork};
+use crate::formae::FormaPlanner;
+use super::FormaPlanInput;
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
@@ -42,7 +38,6 @@ use formwork_planner::{PlanOutput, matched_rows};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::generator_type::Settings;
-use pending::{PendingRotation, PendingWork};
 use readers::SecretReader;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +56,7 @@ pub struct Rotations {
     /// By generator that draws: the rows that have read its present value back.
     readers: BTreeMap<RowId, Vec<SecretReader>>,
     /// The slots with the [texts](formwork_core_model::Metadata::texts_slot) of the desired resources.
-    pub(super) texts: SecretSlots,
+    pub(crate) texts: SecretSlots,
 }
 
 impl Rotations {
@@ -168,7 +163,7 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
 
 /// Gives a generator's earlier declaration the `present` settings, since the earlier ones would draw another value. Its
 /// schedule stays the earlier one. Returns whether the settings differed.
-pub(super) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> bool {
+pub(crate) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> bool {
     let ResourceDesired { type_name, properties: Expr::Plain(declared), .. } = earlier else { return false };
     if !is_generator(type_name) {
         return false;

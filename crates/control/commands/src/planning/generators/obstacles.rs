@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 /// One reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Obstacle {
-    pub(super) message: String,
+pub(crate) struct Obstacle {
+    pub(crate) message: String,
     /// The flag of `rotate` that overcomes it.
-    pub(super) flag: Option<&'static str>,
+    pub(crate) flag: Option<&'static str>,
 }
 
 impl Obstacle {
-    pub(super) fn new(message: String) -> Self {
+    pub(crate) fn new(message: String) -> Self {
         Self { message, flag: None }
     }
 
@@ -22,7 +22,7 @@ impl Obstacle {
     ///
     /// # Errors
     /// That of the preview, if it says nothing about the plan.
-    pub(super) fn all(
+    pub(crate) fn all(
         preview: Result<AssessedPlan<'_>, ControlError>,
         exempt: &BTreeSet<String>,
     ) -> Result<Vec<Self>, ControlError> {

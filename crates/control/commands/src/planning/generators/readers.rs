@@ -3,10 +3,10 @@
 //! A rotation reads them again after the resources that they depend on. It cannot tell when to read one that depends on no user of
 //! the value, so it is refused.
 
+use crate::formae::FormaPlanner;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::all_stacks;
 use super::holders::publishes;
-use crate::forma::FormaPlanner;
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::stacks::all_stacks;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 #[derive(Debug)]
 pub(super) struct SecretReader {
     pub(super) row: Row,
-    pub(super) generator: Label,
+    pub(crate) generator: Label,
     /// Whether it depends on a user of the value.
     pub(super) is_linked: bool,
     /// The rows that may have been sent the value by it. A data source without any passes nothing on.
@@ -98,7 +98,7 @@ fn values_in(private: &[Secret<Json>]) -> Vec<&str> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, naming each such resource.
-pub(in crate::forma) async fn check_readers_follow(
+pub(crate) async fn check_readers_follow(
     planner: &FormaPlanner,
     clearance: &Clearance,
     input: &FormaPlanInput,

@@ -4,10 +4,10 @@
 //! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
+use crate::formae::FormaStacks;
+use crate::planning::FormaPlanInput;
+use crate::records::from_rows::{expression, names, point_at, relabel};
 use super::{key_of_resource, key_of_row, references, referent};
-use crate::forma::FormaStacks;
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::state::from_rows::{expression, names, point_at, relabel};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,
@@ -189,14 +189,14 @@ fn data_source_dependencies(
 }
 
 /// Reads the texts that rows store.
-pub(in crate::forma) struct TextReader {
+pub(crate) struct TextReader {
     stacks: Arc<FormaStacks>,
     reader: Arc<dyn Reader>,
     key: InstanceKey,
 }
 
 impl TextReader {
-    pub(in crate::forma) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
         Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
     }
 
@@ -244,7 +244,7 @@ impl TextReader {
     }
 
     /// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
-    pub(in crate::forma) async fn with_texts(
+    pub(crate) async fn with_texts(
         &self,
         project: &ProjectId,
         row: &Row,

@@ -4,7 +4,7 @@
 
 mod checksum;
 
-use super::FormaPlanner;
+use crate::formae::FormaPlanner;
 use checksum::Checksums;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::setting_names::{holds_checksum, may_name_sent_file};
@@ -21,24 +21,24 @@ use std::path::PathBuf;
 const WORKING_DIRECTORY: &str = "workingDirectory";
 
 /// A file that a property names.
-pub(super) struct NamedFile {
-    pub(super) property: Path,
+pub(crate) struct NamedFile {
+    pub(crate) property: Path,
     /// The property's value.
-    pub(super) name: String,
+    pub(crate) name: String,
     location: PathBuf,
 }
 
 /// A step that would send an earlier declaration, or after which an undo would.
-pub(super) struct Resend<'a> {
-    pub(super) step: &'a Step,
+pub(crate) struct Resend<'a> {
+    pub(crate) step: &'a Step,
     /// The row with that declaration.
-    pub(super) earlier: &'a Row,
+    pub(crate) earlier: &'a Row,
     /// The properties of the later one, if there is one.
-    pub(super) later: Option<Json>,
+    pub(crate) later: Option<Json>,
 }
 
 /// Finds and compares the files of one plan.
-pub(super) struct LocalFiles<'a> {
+pub(crate) struct LocalFiles<'a> {
     catalog: &'a TypeCatalog,
     key: &'a InstanceKey,
     rows: &'a [Row],
@@ -48,7 +48,7 @@ pub(super) struct LocalFiles<'a> {
 }
 
 impl<'a> LocalFiles<'a> {
-    pub(super) fn new(planner: &'a FormaPlanner, plan: &Plan, rows: &'a [Row]) -> Self {
+    pub(crate) fn new(planner: &'a FormaPlanner, plan: &Plan, rows: &'a [Row]) -> Self {
         let stored = rows.iter().filter(|row| row.is_target());
         let stored = stored.filter_map(|row| Some((&row.label, row.current.as_ref()?.sent.masked())));
         let planned = plan.steps.iter().filter(|step| step.is_target());
@@ -69,7 +69,7 @@ impl<'a> LocalFiles<'a> {
     }
 
     /// Gives each step the digests of the files that it sends. Those of other files stay as they were.
-    pub(super) async fn record(&self, plan: &mut Plan) {
+    pub(crate) async fn record(&self, plan: &mut Plan) {
         let with_files = self.rows.iter().filter(|row| !row.declared_metadata().files.is_empty());
         let stored: HashMap<&RowId, _> =
             with_files.map(|row| (&row.id, &row.declared_metadata().files)).collect();
@@ -115,7 +115,7 @@ impl<'a> LocalFiles<'a> {
 
     /// For each resend that lacks one, the first file whose earlier content is not at hand. A file that one of them writes
     /// returns with its resource.
-    pub(super) async fn changed<'r>(&self, resends: &'r [Resend<'r>]) -> Vec<(&'r Resend<'r>, NamedFile)> {
+    pub(crate) async fn changed<'r>(&self, resends: &'r [Resend<'r>]) -> Vec<(&'r Resend<'r>, NamedFile)> {
         let mut sent = Vec::new();
         for resend in resends {
             let Some(object) = &resend.earlier.current else { continue };
@@ -153,7 +153,7 @@ impl<'a> LocalFiles<'a> {
 
     /// The first file whose checksum a step does not return to the earlier one, since that follows another resource. `present`
     /// has the properties that were last sent.
-    pub(super) fn unreturned(
+    pub(crate) fn unreturned(
         &self,
         earlier: &Row,
         step: &Step,
@@ -172,7 +172,7 @@ impl<'a> LocalFiles<'a> {
     }
 
     /// The first file that was sent with another content since the earlier row, and that a step does not send again.
-    pub(super) fn overwritten(&self, earlier: &Row, present: &Row, step: &Step) -> Option<NamedFile> {
+    pub(crate) fn overwritten(&self, earlier: &Row, present: &Row, step: &Step) -> Option<NamedFile> {
         let [then, now] = [earlier, present].map(|row| &row.declared_metadata().files);
         let object = earlier.current.as_ref().filter(|_| then != now)?;
         let is_unsent = |file: &NamedFile| match step.action {

@@ -43,7 +43,7 @@ impl DataLookups {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn check_no_loss_by_guess(
+pub(crate) fn check_no_loss_by_guess(
     forma: &Forma,
     plan: &Plan,
     rows: &[Row],
@@ -93,7 +93,7 @@ pub(in crate::forma) fn check_no_loss_by_guess(
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn check_no_loss_by_sight(
+pub(crate) fn check_no_loss_by_sight(
     forma: &Forma,
     plan: &Plan,
     rows: &[Row],
@@ -129,8 +129,8 @@ pub(in crate::forma) fn check_no_loss_by_sight(
 }
 
 /// Replaces the capabilities among the lookups that a stack keeps with those of a patch, which expands whole sources too.
-pub(in crate::forma) fn keep_capabilities(forma: &Forma, stack: &str, kept: &mut Vec<Lookup>) {
-    for lookup in super::kept(forma, stack).into_iter().filter(Lookup::is_of_capabilities) {
+pub(crate) fn keep_capabilities(forma: &Forma, stack: &str, kept: &mut Vec<Lookup>) {
+    for lookup in crate::records::lookups::kept(forma, stack).into_iter().filter(Lookup::is_of_capabilities) {
         kept.retain(|earlier| !earlier.asks_as(&lookup));
         kept.push(lookup);
     }

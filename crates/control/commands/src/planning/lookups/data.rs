@@ -1,12 +1,12 @@
 //! Looks up a data source. It is planned as the only resource of a stack that is never stored, so its target, references
 //! and secrets are resolved exactly as those of a declared one.
 
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::FormaPlanInput;
+use crate::planning::targets::TargetComparer;
+use crate::planning::validate::FormaValidator;
+use crate::records::stacks::outputs::references;
 use super::{LookUp, failed, too_early, values};
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::plan::targets::TargetComparer;
-use crate::forma::plan::validate::FormaValidator;
-use crate::forma::stacks::outputs::references;
-use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
@@ -46,7 +46,7 @@ pub struct DataLookups {
     pub(super) pipeline: Arc<Pipeline>,
     validator: FormaValidator,
     targets: TargetComparer,
-    pub(super) reader: Arc<dyn Reader>,
+    pub(crate) reader: Arc<dyn Reader>,
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
 }
@@ -148,7 +148,7 @@ impl DataLookups {
             self.check_data_source(&asked)?;
             check_references_name_stacks(&asked, &references)?;
             let targets = self.reader.rows(&target_stack(project)).await?;
-            crate::forma::secrets::secret_settings::seal(&mut desired, &forma, &targets);
+            crate::planning::secret_settings::seal(&mut desired, &forma, &targets);
             let stored =
                 targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());
             let is_stored = stored.is_some_and(|object| self.is_declared_as(&desired, &object.sent));

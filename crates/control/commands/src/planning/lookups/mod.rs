@@ -20,19 +20,17 @@ mod data;
 mod outdated;
 mod outputs;
 mod planned;
-mod records;
 mod revealed;
 mod saved_reads;
 mod values;
 
-pub(super) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, keep_capabilities};
+pub(crate) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, keep_capabilities};
 pub use data::DataLookups;
-pub(super) use outdated::SavedLookups;
+pub(crate) use outdated::SavedLookups;
 pub use outputs::{OutputLookups, WantedOutputs};
 pub use planned::PlannedOutputs;
-pub(super) use planned::{OutputForecast, watched_references};
-pub(super) use records::{check_undisturbed, cover, kept};
-pub(super) use saved_reads::SavedRead;
+pub(crate) use planned::{OutputForecast, watched_references};
+pub(crate) use saved_reads::SavedRead;
 
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Secret};
 use formwork_forma_model::{Lookup, LookupKind};

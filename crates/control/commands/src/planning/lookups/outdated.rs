@@ -1,9 +1,9 @@
 //! Rejects a saved plan if outputs that it looked up have changed since. That of a single forma may still create objects.
 
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::records::stacks::StackDoc;
 use super::{DataLookups, OutputLookups, WantedOutputs};
 use crate::conventions::FormationNames;
-use crate::forma::stacks::StackDoc;
-use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{Action, ErrorCode, Json, Plan, ProjectId, sha256_hex};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};
@@ -14,7 +14,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Repeats the lookups of a saved plan, to find out whether it is outdated.
-pub(in crate::forma) struct SavedLookups {
+pub(crate) struct SavedLookups {
     pub(super) data: DataLookups,
     outputs: OutputLookups,
     formation_names: FormationNames,
@@ -23,7 +23,7 @@ pub(in crate::forma) struct SavedLookups {
 }
 
 impl SavedLookups {
-    pub(in crate::forma) fn new(
+    pub(crate) fn new(
         services: &Services,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
@@ -43,7 +43,7 @@ impl SavedLookups {
     ///
     /// # Errors
     /// The store fails.
-    pub(in crate::forma) async fn own_outputs(
+    pub(crate) async fn own_outputs(
         &self,
         project: &ProjectId,
         forma: &Forma,
@@ -63,7 +63,7 @@ impl SavedLookups {
     ///
     /// # Errors
     /// `PLAN_OUTDATED`; `OPERATION_IN_PROGRESS` if it is too early to tell.
-    pub(in crate::forma) async fn check_lookups_unchanged(
+    pub(crate) async fn check_lookups_unchanged(
         &self,
         plan: &Plan,
         lookups: &[Lookup],

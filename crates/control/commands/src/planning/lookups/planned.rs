@@ -3,13 +3,11 @@
 //! The client answers a lookup of another part's stack with them, and the plan of the whole checks that it has. Whoever
 //! may plan a stack with its outputs may also look them up, so they need no permission of their own.
 
+use crate::planning::stack_labels;
+use crate::records::stacks::outputs::{StackRows, is_secret, references, refers_to_secret, resolved, row_of, shown};
+use crate::records::stacks::secret_outputs::is_storable;
 use super::outputs::{WantedOutputs, withheld_output};
 use super::{too_early, values};
-use crate::forma::plan::stack_labels;
-use crate::forma::secrets::secret_outputs::is_storable;
-use crate::forma::stacks::outputs::{
-    StackRows, is_secret, references, refers_to_secret, resolved, row_of, shown,
-};
 use formwork_core_model::{
     Action, Expr, InstanceKey, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
 };
@@ -35,7 +33,7 @@ pub struct PlannedOutputs {
 }
 
 /// The references that the planner must resolve for the planned outputs of a forma.
-pub(in crate::forma) fn watched_references(forma: &Forma) -> Vec<Ref> {
+pub(crate) fn watched_references(forma: &Forma) -> Vec<Ref> {
     if !forma.is_merged() {
         return Vec::new();
     }
@@ -51,18 +49,18 @@ fn own_stacks(forma: &Forma) -> BTreeSet<String> {
 }
 
 /// Resolves the outputs of a forma against its plan.
-pub(in crate::forma) struct OutputForecast<'a> {
-    pub(in crate::forma) forma: &'a Forma,
-    pub(in crate::forma) planned: &'a PlanOutput,
+pub(crate) struct OutputForecast<'a> {
+    pub(crate) forma: &'a Forma,
+    pub(crate) planned: &'a PlanOutput,
     /// The rows that the plan was made from.
-    pub(in crate::forma) rows: &'a [Row],
-    pub(in crate::forma) reader: &'a dyn Reader,
-    pub(in crate::forma) key: &'a InstanceKey,
+    pub(crate) rows: &'a [Row],
+    pub(crate) reader: &'a dyn Reader,
+    pub(crate) key: &'a InstanceKey,
 }
 
 impl OutputForecast<'_> {
     /// The planned outputs of all of the forma's stacks.
-    pub(in crate::forma) async fn of_all_stacks(&self) -> Result<PlannedOutputs, ControlError> {
+    pub(crate) async fn of_all_stacks(&self) -> Result<PlannedOutputs, ControlError> {
         let mut all = PlannedOutputs::default();
         let mut rows = StackRows::new();
         for stack in own_stacks(self.forma) {
@@ -95,7 +93,7 @@ impl OutputForecast<'_> {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`.
-    pub(in crate::forma) async fn check_lookups_agree(&self) -> Result<(), ControlError> {
+    pub(crate) async fn check_lookups_agree(&self) -> Result<(), ControlError> {
         if !self.forma.is_merged() {
             return Ok(());
         }

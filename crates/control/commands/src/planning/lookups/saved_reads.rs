@@ -3,11 +3,11 @@
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
 
+use crate::apply::ApplyForma;
+use crate::planning::losses::{ValueSources, destroying_steps};
+use crate::records::stacks::outputs::references;
 use super::answers::has_changed;
 use super::{LookUp, SavedLookups};
-use crate::forma::ApplyForma;
-use crate::forma::plan::losses::{ValueSources, destroying_steps};
-use crate::forma::stacks::outputs::references;
 use formwork_core_model::{ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::PlanChange;
@@ -31,7 +31,7 @@ struct Question {
 
 /// A read with its answer. It may hold credentials, so it is stored only encrypted, and has no `Debug`.
 #[derive(Serialize, Deserialize)]
-pub(in crate::forma) struct SavedRead {
+pub(crate) struct SavedRead {
     type_name: String,
     target: Json,
     arguments: Json,
@@ -65,7 +65,7 @@ impl SavedLookups {
     ///
     /// # Errors
     /// Those of a lookup.
-    pub(in crate::forma) async fn reads_to_repeat(
+    pub(crate) async fn reads_to_repeat(
         &self,
         principal: &Principal,
         request: &ApplyForma,
@@ -118,7 +118,7 @@ impl SavedLookups {
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if an answer has changed; those of a lookup.
-    pub(in crate::forma) async fn check_answers_unchanged(
+    pub(crate) async fn check_answers_unchanged(
         &self,
         principal: &Principal,
         project: &ProjectId,

@@ -40,7 +40,7 @@ pub(super) fn arguments(properties: &Expr) -> Json {
             return secret();
         }
         let stored = wire::write_value(&Expr::Leaf(leaf.clone()));
-        escaped(&crate::forma::stacks::outputs::readable(&stored, &ReferenceNames::default()))
+        escaped(&crate::records::stacks::outputs::readable(&stored, &ReferenceNames::default()))
     })
 }
 

@@ -9,8 +9,8 @@ mod keep;
 mod tests;
 mod values;
 
+use crate::apply::ApplyForma;
 use super::FormaPlanInput;
-use crate::forma::ApplyForma;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
@@ -26,18 +26,18 @@ use std::convert::Infallible;
 use values::Values;
 
 /// The variables that roots were last applied with.
-pub(super) struct StoredVariables<'a> {
+pub(crate) struct StoredVariables<'a> {
     pipeline: &'a Pipeline,
 }
 
 impl<'a> StoredVariables<'a> {
-    pub(super) fn of(pipeline: &'a Pipeline) -> Self {
+    pub(crate) fn of(pipeline: &'a Pipeline) -> Self {
         Self { pipeline }
     }
 
     /// Decides which stored values the roots of an apply get, before a patch is completed. Returns a warning for each
     /// sensitive one among them.
-    pub(super) async fn complete(
+    pub(crate) async fn complete(
         &self,
         clearance: &Clearance,
         request: &ApplyForma,

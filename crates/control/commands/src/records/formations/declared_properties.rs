@@ -28,7 +28,7 @@ impl DeclaredProperties {
         Self(kept.into_iter().map(|(row, names)| (row, RowDeclarations { stored_id: None, names })).collect())
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
@@ -54,14 +54,14 @@ impl DeclaredProperties {
     }
 
     /// Adds the names that it has for each row.
-    pub(super) fn add_names_to(&self, names: &mut BTreeMap<RowId, BTreeSet<String>>) {
+    pub(crate) fn add_names_to(&self, names: &mut BTreeMap<RowId, BTreeSet<String>>) {
         for (row, own) in &self.0 {
             names.entry(row.clone()).or_default().extend(own.names.iter().cloned());
         }
     }
 
     /// Whether the `stored` template or a later deploy has declared a property of a row.
-    pub(super) fn has(&self, stored: &Json, row: &Row, name: &str) -> bool {
+    pub(crate) fn has(&self, stored: &Json, row: &Row, name: &str) -> bool {
         let own = self.0.get(&row.id);
         let id = own.and_then(|own| own.stored_id.as_ref()).unwrap_or(&row.label);
         own.is_some_and(|own| own.names.contains(name))

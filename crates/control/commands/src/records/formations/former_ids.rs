@@ -20,12 +20,12 @@ const MAX_IDS: usize = 10_000;
 pub struct FormerIds(BTreeMap<Label, RowId>);
 
 impl FormerIds {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The row that last had a logical id.
-    pub(super) fn row_of(&self, label: &str) -> Option<&RowId> {
+    pub(crate) fn row_of(&self, label: &str) -> Option<&RowId> {
         self.0.get(&Label::from(label))
     }
 
@@ -46,7 +46,7 @@ impl FormerIds {
 
     /// Gives each resource that is declared under a former id the current id of its row as an alias, unless the
     /// template claims that row otherwise. The planner ignores the alias of a resource that has a row of its own.
-    pub(super) fn add_aliases(&self, desired: &mut Desired, rows: &[Row]) {
+    pub(crate) fn add_aliases(&self, desired: &mut Desired, rows: &[Row]) {
         if self.is_empty() {
             return;
         }

@@ -1,9 +1,12 @@
 //! The stored record of a formation. Its whole template is encrypted, since literal credentials may
 //! appear anywhere in it.
 
-use super::declared_properties::DeclaredProperties;
-use super::former_ids::FormerIds;
-use super::retry::FailedDeploy;
+pub mod declared_properties;
+mod former_ids;
+
+use crate::template::retry::FailedDeploy;
+use declared_properties::DeclaredProperties;
+use former_ids::FormerIds;
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{

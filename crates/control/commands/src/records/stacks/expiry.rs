@@ -1,9 +1,9 @@
 //! When a TTL policy destroys a stack, and the warning for one that is overdue as soon as it is applied.
 
+use crate::apply::phases::ApplyPlanner;
 use super::NamedStack;
 use super::policies::effective;
 use super::settings::SettingChange;
-use crate::forma::plan::phases::ApplyPlanner;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Timestamp};
 use formwork_forma_model::{Forma, Lifetime, PolicyView};
 use formwork_services::error::ControlError;
@@ -41,7 +41,7 @@ fn parse_expiry_time(text: &str) -> Option<Timestamp> {
 
 impl ApplyPlanner {
     /// A warning for each stack that gets a TTL which has already run out.
-    pub(in crate::forma) async fn overdue_stacks(
+    pub(crate) async fn overdue_stacks(
         &self,
         project: &ProjectId,
         forma: &Forma,

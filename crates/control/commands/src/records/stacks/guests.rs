@@ -3,9 +3,9 @@
 //! Any stack may refer to a policy, so a guest must not block the policy's owners from changing it. Nor may those owners
 //! gain control of the guest. If the author of a change may not apply all guests, they keep their present version.
 
+use crate::formae::FormaStacks;
 use super::policies::{PolicyDoc, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
-use crate::forma::FormaStacks;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::PolicyView;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// A version of a named policy that acts on guests.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(in crate::forma) struct GuestVersion {
+pub(crate) struct GuestVersion {
     /// How many changes had applied to all guests by then.
     generation: u64,
     /// `None` if the policy did not exist.
@@ -44,7 +44,7 @@ impl NamedPolicies {
         later.unwrap_or(own).policy.as_ref()
     }
 
-    pub(in crate::forma) fn get(&self, label: &str) -> Option<&PolicyDoc> {
+    pub(crate) fn get(&self, label: &str) -> Option<&PolicyDoc> {
         self.0.get(label)
     }
 
@@ -62,7 +62,7 @@ impl FormaStacks {
     }
 
     /// The effect of changing a named policy for the stacks that are not its guests.
-    pub(in crate::forma) async fn policy_change(
+    pub(crate) async fn policy_change(
         &self,
         label: &str,
         named: &NamedPolicies,
@@ -81,7 +81,7 @@ impl FormaStacks {
     }
 
     /// The version with which a caller's stack becomes a guest of a policy; `None` if the caller may change that policy.
-    pub(in crate::forma) async fn version_as_guest(
+    pub(crate) async fn version_as_guest(
         &self,
         clearance: &Clearance,
         label: &str,
@@ -98,7 +98,7 @@ impl FormaStacks {
     }
 
     /// A warning for each guest that still uses an earlier version of a named policy.
-    pub(in crate::forma) async fn earlier_versions(
+    pub(crate) async fn earlier_versions(
         &self,
         project: &ProjectId,
         stacks: &[NamedStack],
@@ -129,7 +129,7 @@ impl FormaStacks {
 }
 
 /// The latest version of a policy that acts on all guests, once a caller has changed the policy to `changed`.
-pub(in crate::forma) async fn version_for_guests(
+pub(crate) async fn version_for_guests(
     clearance: &Clearance,
     changed: &PolicyDoc,
     named: &NamedPolicies,

@@ -3,26 +3,24 @@
 //! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin, aliases and
 //! what an apply has yet to confirm.
 
-pub(super) mod confirmed_parts;
 pub(crate) mod dependents;
 pub mod expiry;
 pub(crate) mod guests;
-pub(super) mod origin;
+pub mod origin;
 pub mod outputs;
 pub mod paused;
 pub mod policies;
-pub mod readable_outputs;
 pub mod root_states;
+pub mod secret_outputs;
 pub mod settings;
-pub(super) mod stack_alias;
 mod unconfirmed_outputs;
 mod unconfirmed_safeguards;
-pub(super) mod upstreams;
+pub(crate) mod upstreams;
 
-use super::FormaStacks;
+use crate::apply::ApplyForma;
+use crate::formae::FormaStacks;
+use super::selection::{Owner, covers_stack};
 use super::effects::Author;
-use crate::forma::ApplyForma;
-use crate::selection::{Owner, covers_stack};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{
@@ -77,10 +75,10 @@ pub struct StackDoc {
     pub rotations_discarded_at: Option<Timestamp>,
     /// The caller who last changed its policies, if there were stacks that they could not destroy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) policy_author: Option<Author>,
+    pub(crate) policy_author: Option<Author>,
     /// The named policies of which it is a guest, as they were when it became one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) guest_of: BTreeMap<String, GuestVersion>,
+    pub(crate) guest_of: BTreeMap<String, GuestVersion>,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) source_project: Option<String>,
@@ -89,53 +87,53 @@ pub struct StackDoc {
     pub(crate) source_environment: Option<EnvironmentName>,
     /// The forma of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) source_file: Option<String>,
+    pub(crate) source_file: Option<String>,
     /// The keyed digest of the variables of that reconcile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) source_inputs: Option<Digest>,
+    pub(crate) source_inputs: Option<Digest>,
     /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) resources_file: Option<String>,
+    pub(crate) resources_file: Option<String>,
     /// The stack that it was before its last rename.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) renamed_from: Option<FormerStack>,
+    pub(crate) renamed_from: Option<FormerStack>,
     #[serde(default, skip_serializing_if = "InterruptedRenames::is_empty")]
-    pub(super) interrupted_renames: InterruptedRenames,
+    pub(crate) interrupted_renames: InterruptedRenames,
     /// The safeguards inherited by resources that other formae add to the stack.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub safeguards: Safeguards,
     /// Those of them that some of its resources may still lack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) unconfirmed_safeguards: Option<unconfirmed_safeguards::UnconfirmedSafeguards>,
+    pub(crate) unconfirmed_safeguards: Option<unconfirmed_safeguards::UnconfirmedSafeguards>,
     #[serde(default, skip_serializing_if = "outputs::OutputDeclarations::is_empty")]
     pub outputs: outputs::OutputDeclarations,
     /// The names of the outputs that were added or changed by an apply which has not succeeded.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) unconfirmed_outputs: BTreeSet<String>,
+    pub(crate) unconfirmed_outputs: BTreeSet<String>,
     /// The lookups of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) lookups: Vec<formwork_forma_model::Lookup>,
+    pub(crate) lookups: Vec<formwork_forma_model::Lookup>,
     /// The Terraform states that its roots have taken the place of.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) root_states: root_states::RecordedStates,
+    pub(crate) root_states: root_states::RecordedStates,
     /// Its earlier lookups of outputs, whose answers some of its resources may still have.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) unconfirmed_lookups: Vec<formwork_forma_model::Lookup>,
+    pub(crate) unconfirmed_lookups: Vec<formwork_forma_model::Lookup>,
     #[serde(default, skip_serializing_if = "super::upstream::TakenValues::is_empty")]
-    pub(super) taken: super::upstream::TakenValues,
+    pub(crate) taken: super::upstream::TakenValues,
     /// The stacks that it comes after by a declared dependency, as of its last apply together with them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) after: BTreeSet<String>,
+    pub(crate) after: BTreeSet<String>,
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) undo_marks: super::undo::created::UndoMarks,
+    pub(crate) undo_marks: crate::planning::takeovers::UndoMarks,
 }
 
 /// A stack that was renamed. The time distinguishes it from a later stack with the same label.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct FormerStack {
-    pub(super) label: String,
-    pub(super) created_at: Timestamp,
+pub(crate) struct FormerStack {
+    pub(crate) label: String,
+    pub(crate) created_at: Timestamp,
 }
 
 impl StackDoc {
@@ -152,7 +150,7 @@ impl StackDoc {
 
     /// The record after a forma is applied. An omitted description is kept. So are the policies of a stack that the
     /// forma does not declare and, in a patch, the policies that it does not name.
-    fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
+    pub(crate) fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
         let before = before.cloned().unwrap_or_default();
         let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
         let mut guest_of = before.guest_of.clone();
@@ -195,7 +193,7 @@ impl StackDoc {
     }
 
     /// The labels of the named policies that it refers to.
-    pub(super) fn shared_policies(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn shared_policies(&self) -> impl Iterator<Item = &str> {
         self.policies.iter().filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
     }
 }
@@ -230,14 +228,14 @@ pub struct NamedStack {
     pub id: StackId,
     pub record: Option<StackRecord>,
     /// For a stack that a rename creates, the record that it starts from.
-    pub(super) inherited: Option<StackDoc>,
+    pub(crate) inherited: Option<StackDoc>,
     /// The flags that the forma sets to true for it, if `--only` leaves out its declaration.
-    pub(super) added_flags: Safeguards,
+    pub(crate) added_flags: Safeguards,
 }
 
 impl NamedStack {
     /// The time from which its TTL counts; `None` for a new stack.
-    pub(super) fn created_at(&self) -> Option<Timestamp> {
+    pub(crate) fn created_at(&self) -> Option<Timestamp> {
         match &self.record {
             Some(record) => Some(record.created_at),
             None => Some(self.inherited.as_ref()?.renamed_from.as_ref()?.created_at),
@@ -255,7 +253,7 @@ impl NamedStack {
     }
 
     /// The write that creates or replaces its record. It fails if the record has changed since it was read.
-    pub(super) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
+    pub(crate) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
         doc.write(self.id.as_str(), Some(project), self.record.as_ref().map(|record| &record.original))
     }
 }
@@ -265,7 +263,7 @@ impl NamedStack {
 pub(crate) struct RecordChanges {
     pub(crate) writes: Vec<ObjectWrite>,
     /// The same changes, as a plan shows them.
-    pub(super) settings: Vec<SettingChange>,
+    pub(crate) settings: Vec<SettingChange>,
 }
 
 /// The parsed record of an existing stack.
@@ -274,7 +272,7 @@ pub struct StackRecord {
     pub doc: StackDoc,
     /// The time from which its TTL counts.
     pub created_at: Timestamp,
-    pub(super) original: Original,
+    pub(crate) original: Original,
 }
 
 impl StackRecord {
@@ -333,7 +331,7 @@ impl FormaStacks {
     }
 
     /// The records of those of these labels that exist.
-    pub(super) async fn stacks_named(
+    pub(crate) async fn stacks_named(
         &self,
         project: &ProjectId,
         labels: Vec<&str>,
@@ -344,7 +342,7 @@ impl FormaStacks {
     }
 
     /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
-    pub(super) async fn known_stacks(
+    pub(crate) async fn known_stacks(
         &self,
         desired: &Desired,
         forma: &Forma,
@@ -382,7 +380,7 @@ impl FormaStacks {
     }
 
     /// Loads several stacks by label, including those that do not exist.
-    pub(super) async fn stacks_labelled(
+    pub(crate) async fn stacks_labelled(
         &self,
         project: &ProjectId,
         labels: &BTreeSet<String>,
@@ -436,7 +434,7 @@ impl FormaStacks {
             if mode == Mode::Patch
                 && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
             {
-                super::lookups::keep_capabilities(forma, label, &mut after.lookups);
+                crate::planning::lookups::keep_capabilities(forma, label, &mut after.lookups);
             }
             if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
                 root_states::record(forma, label, &mut after.root_states);
@@ -481,7 +479,7 @@ impl FormaStacks {
     }
 
     /// The digest of a forma's variables, as the record of a stack keeps it.
-    pub(super) fn inputs_digest(&self, inputs: Option<&SourceInputs>) -> Option<Digest> {
+    pub(crate) fn inputs_digest(&self, inputs: Option<&SourceInputs>) -> Option<Digest> {
         inputs.map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
     }
 
@@ -498,7 +496,7 @@ impl FormaStacks {
     }
 
     /// The label of a stack or the name of a formation; the id if it has no record.
-    pub(in crate::forma) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
+    pub(crate) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
         if is_target_stack(stack) {
             return Ok(TARGET_STACK.to_owned());
         }
@@ -521,7 +519,7 @@ impl FormaStacks {
     }
 
     /// The rows of all of a project's stacks, by label.
-    pub(super) async fn stack_rows(
+    pub(crate) async fn stack_rows(
         &self,
         project: &ProjectId,
     ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
@@ -585,7 +583,7 @@ pub async fn confirmed(
     let Some(mut record) = reported(StackRecord::decode(stack)) else { return Ok(None) };
     let has_outputs = unconfirmed_outputs::confirm(&record.id, &mut record.doc, ending);
     let has_flags = unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
-    let has_renames = super::plan::former_rows::record(&record.id, &mut record.doc, ending);
+    let has_renames = crate::apply::former_rows::record(&record.id, &mut record.doc, ending);
     let has_answers = super::upstream::confirm(&record.id, &mut record.doc, ending);
     if !has_outputs && !has_flags && !has_renames && !has_answers {
         return Ok(None);

@@ -2,10 +2,11 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
+use crate::apply::ApplyForma;
+use crate::apply::phases::ApplyPlanner;
+use crate::formae::FormaStacks;
 use super::policies::rewrite;
 use super::{NamedStack, StackDoc, StackRecord, stacks_with};
-use crate::forma::plan::phases::ApplyPlanner;
-use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
@@ -46,13 +47,13 @@ impl Origin {
 
     /// This origin with the file that a stack belongs to, if the forma is merged.
     #[must_use]
-    pub(in crate::forma) fn of_stack(&self, forma: &Forma, stack: &str) -> Self {
+    pub(crate) fn of_stack(&self, forma: &Forma, stack: &str) -> Self {
         self.of_part(forma.part_of(stack))
     }
 
     /// This origin with the file of a part, and with its project if it has one of its own.
     #[must_use]
-    pub(in crate::forma) fn of_part(&self, part: Option<&Part>) -> Self {
+    pub(crate) fn of_part(&self, part: Option<&Part>) -> Self {
         if let Some(PartOwner { project, file, environment }) = part.and_then(|part| part.owner.clone()) {
             let environment = environment.and_then(|name| EnvironmentName::new(&name).ok());
             return Self { project: Some(project), file: Some(file), environment, ..*self };
@@ -69,7 +70,7 @@ impl Origin {
     }
 
     /// The id of the project, if it has one.
-    pub(in crate::forma) fn project(&self) -> Option<&str> {
+    pub(crate) fn project(&self) -> Option<&str> {
         self.project.as_deref()
     }
 
@@ -79,18 +80,18 @@ impl Origin {
     }
 
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
-    pub(in crate::forma) fn is_restricted(&self) -> bool {
+    pub(crate) fn is_restricted(&self) -> bool {
         self.project.is_some() && !self.take_over
     }
 
     /// Whether `--take-over` was given.
-    pub(in crate::forma) fn may_take_over(&self) -> bool {
+    pub(crate) fn may_take_over(&self) -> bool {
         self.take_over
     }
 
     /// Whether a stack, of any project, has an environment that the request is not for. A request that names neither a
     /// project nor an environment is not restricted.
-    pub(in crate::forma) fn is_of_other_environment(&self, stack: &StackDoc) -> bool {
+    pub(crate) fn is_of_other_environment(&self, stack: &StackDoc) -> bool {
         (self.project.is_some() || self.environment.is_some())
             && stack.source_environment.is_some()
             && stack.source_environment != self.environment
@@ -98,7 +99,7 @@ impl Origin {
 
     /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
     /// Those are applied from other files anyway, so only their project counts, and in either mode.
-    pub(in crate::forma) fn check_reached(
+    pub(crate) fn check_reached(
         &self,
         stacks: &[StackDoc],
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -243,7 +244,7 @@ impl Origin {
 
     /// The environment that a stack has after this origin has applied it. The first apply for an environment claims the
     /// stack even if nothing else changes, since the next might be another environment's.
-    pub(in crate::forma) fn environment_after(
+    pub(crate) fn environment_after(
         &self,
         mode: Mode,
         stack: &StackDoc,
@@ -284,18 +285,18 @@ impl Origin {
     }
 
     /// Whether this origin asks to change a stack's owner or file.
-    pub(in crate::forma) fn takes_over(&self, stack: &StackDoc) -> bool {
+    pub(crate) fn takes_over(&self, stack: &StackDoc) -> bool {
         let is_other_file = self.file.is_some() && self.file != stack.source_file;
         self.take_over && (self.project != stack.source_project || is_other_file)
     }
 
     /// Whether a stack was last applied from this file. Without a project, the path is absolute and decides alone.
-    pub(in crate::forma) fn has_applied(&self, stack: &StackDoc) -> bool {
+    pub(crate) fn has_applied(&self, stack: &StackDoc) -> bool {
         self.is_from(stack.source_file.as_deref(), stack)
     }
 
     /// The stacks that it [has applied](Self::has_applied), ordered by label.
-    pub(in crate::forma) async fn applied_stacks(
+    pub(crate) async fn applied_stacks(
         &self,
         reader: &dyn Reader,
         project: &ProjectId,
@@ -307,7 +308,7 @@ impl Origin {
     }
 
     /// Whether a stack's resources were last declared by this file.
-    pub(in crate::forma) fn has_declared_resources(&self, stack: &StackDoc) -> bool {
+    pub(crate) fn has_declared_resources(&self, stack: &StackDoc) -> bool {
         self.is_from(stack.resources_file.as_deref(), stack)
     }
 
@@ -338,7 +339,7 @@ impl Origin {
 
 /// The owners of a plan's stacks when a project with an id made it. A plan file keeps them.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::forma) struct Owners {
+pub(crate) struct Owners {
     project: String,
     /// By the stack's label; a stack without an owner is left out.
     stacks: BTreeMap<String, String>,
@@ -346,7 +347,7 @@ pub(in crate::forma) struct Owners {
 
 impl Owners {
     /// `None` for a project without an id, which ownership does not restrict.
-    pub(in crate::forma) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
+    pub(crate) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
         let stacks =
             stacks.into_iter().filter_map(|stack| Some((stack.label, stack.source_project?))).collect();
         Some(Self { project: origin.project.clone()?, stacks })
@@ -356,7 +357,7 @@ impl Owners {
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if another project has become the owner of a stack since.
-    pub(in crate::forma) fn check_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
+    pub(crate) fn check_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
         for StackDoc { label, source_project, .. } in now {
             let is_new = |owner: &&String| **owner != self.project && self.stacks.get(label) != Some(*owner);
             if let Some(owner) = source_project.as_ref().filter(is_new) {
@@ -372,7 +373,7 @@ impl Owners {
 
 impl ApplyPlanner {
     /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
-    pub(in crate::forma) async fn file_changes(
+    pub(crate) async fn file_changes(
         &self,
         project: &ProjectId,
         request: &ApplyForma,
@@ -403,7 +404,7 @@ impl ApplyPlanner {
 
 /// [`Origin::check_deletes`] for a plan. A replacement counts only in the stacks that `forma` names, and an object that a
 /// patch has added belongs to no file.
-pub(in crate::forma) async fn check_plan_deletes(
+pub(crate) async fn check_plan_deletes(
     stacks: &FormaStacks,
     context: &GuardContext<'_>,
     forma: Option<&Forma>,

@@ -2,11 +2,11 @@
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear. Those
 //! with secrets are kept encrypted: see `secrets/secret_outputs.rs`.
 
-use crate::forma::plan::misspelt_stacks::StackLabels;
-use crate::forma::plan::stack_labels;
-use crate::forma::secrets::secret_outputs::{is_sealed, is_storable};
-use crate::forma::state::address::Address;
-use crate::forma::{FormaStacks, State};
+use crate::formae::{FormaStacks, State};
+use crate::planning::stack_labels;
+use crate::records::address::Address;
+use crate::records::misspelt_stacks::StackLabels;
+use super::secret_outputs::{is_sealed, is_storable};
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::group::secret_marks_property;
@@ -59,7 +59,7 @@ pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn check_none_lost(
+pub(crate) fn check_none_lost(
     forma: &Forma,
     stack: &str,
     [before, after]: [&OutputDeclarations; 2],
@@ -77,7 +77,7 @@ pub(in crate::forma) fn check_none_lost(
 }
 
 /// Whether a declared value contains a secret, or a reference that is marked as opaque.
-pub(in crate::forma) fn is_secret(value: &Expr) -> bool {
+pub(crate) fn is_secret(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| {
         each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
@@ -94,7 +94,7 @@ pub(in crate::forma) fn is_secret(value: &Expr) -> bool {
 }
 
 /// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
-pub(in crate::forma) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
+pub(crate) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
     let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| {
         let value = match leaf {
             ExprLeaf::Ref(reference) => match resolve(reference) {
@@ -146,7 +146,7 @@ fn with_previews(value: &Expr, names: &ReferenceNames<'_>, mark: &dyn Fn(&str) -
 }
 
 /// The value of a reference, if the state shows it.
-pub(in crate::forma) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
+pub(crate) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
     let Some(row) = row_of(rows, reference) else { return Operand::Pending };
     match shown_by(row, reference) {
         Some(value) => Operand::Known(value),
@@ -170,7 +170,7 @@ fn held_by(row: &Row, reference: &Ref) -> Operand {
 
 /// Whether a value refers to a property that the state holds as a secret. The reference need not be marked as opaque: a
 /// property can be secret by its value alone, and can become so after the output was declared.
-pub(in crate::forma) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool {
+pub(crate) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool {
     references(value).iter().any(|reference| {
         matches!(reference.path, RefPath::Property(_))
             && shown(rows, reference) == Operand::Pending
@@ -179,7 +179,7 @@ pub(in crate::forma) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool
 }
 
 /// Points the references to a resource that moves at its new address. Returns whether there were any.
-pub(in crate::forma) fn follow(
+pub(crate) fn follow(
     outputs: &mut OutputDeclarations,
     project: &ProjectId,
     [from, to]: [Address<'_>; 2],
@@ -227,17 +227,17 @@ fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
 }
 
 /// All references in a value.
-pub(in crate::forma) fn references(value: &Expr) -> Vec<Ref> {
+pub(crate) fn references(value: &Expr) -> Vec<Ref> {
     let mut found = Vec::new();
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
     found
 }
 
 /// The rows of stacks, by the stack's label.
-pub(in crate::forma) type StackRows = BTreeMap<String, Vec<Row>>;
+pub(crate) type StackRows = BTreeMap<String, Vec<Row>>;
 
 /// The row that a reference names, if it is loaded and has an object.
-pub(in crate::forma) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
+pub(crate) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
     let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return None };
     let is_referred =
         |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|name| *name == row.type_name);
@@ -246,7 +246,7 @@ pub(in crate::forma) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Opti
 
 impl FormaStacks {
     /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
-    pub(in crate::forma) async fn load_referred(
+    pub(crate) async fn load_referred(
         &self,
         principal: &Principal,
         project: &ProjectId,
@@ -269,7 +269,7 @@ impl FormaStacks {
     /// # Errors
     /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
     /// output that is a warning.
-    pub(in crate::forma) async fn check_outputs(
+    pub(crate) async fn check_outputs(
         &self,
         principal: &Principal,
         project: &ProjectId,

@@ -50,7 +50,7 @@ pub fn check_not_paused(stack: &StackRecord) -> Result<(), ControlError> {
 }
 
 /// A warning for each stack whose declared policies will not act.
-pub(in crate::forma) fn warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
+pub(crate) fn warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
     let warning = |stack: &NamedStack| {
         let declared = forma.stacks.iter().find(|declared| *declared.label == *stack.label)?;
         // Warn only if the forma declares policies, and the record says that they are paused.

@@ -2,12 +2,13 @@
 //!
 //! A *policy* is a TTL or an auto-reconcile schedule.
 
+use crate::apply::ApplyForma;
+use crate::formae::FormaStacks;
+use crate::records::effects::Author;
 use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use super::stacks_with;
 use super::{NamedStack, RecordChanges, StackRecord};
-use crate::forma::effects::Author;
-use crate::forma::{ApplyForma, FormaStacks};
 use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::{Forma, PolicyView};
 use formwork_services::error::ControlError;
@@ -18,20 +19,20 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The start of the ids of the records.
-pub(in crate::forma) const POLICY_ID_PREFIX: &str = "pol_";
+pub(crate) const POLICY_ID_PREFIX: &str = "pol_";
 
 /// The stored record of a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(in crate::forma) struct PolicyDoc {
-    pub(in crate::forma) label: String,
+pub(crate) struct PolicyDoc {
+    pub(crate) label: String,
     /// The policy in a forma's wire format.
-    pub(in crate::forma) policy: Json,
+    pub(crate) policy: Json,
     /// The caller who last changed it, if that is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(in crate::forma) author: Option<Author>,
+    pub(crate) author: Option<Author>,
     /// The latest version whose author could apply every stack that referred to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(in crate::forma) for_guests: Option<GuestVersion>,
+    pub(crate) for_guests: Option<GuestVersion>,
 }
 
 impl Record for PolicyDoc {
@@ -48,7 +49,7 @@ impl Record for PolicyDoc {
 
 impl FormaStacks {
     /// The changes that an apply makes to the records of stacks and policies.
-    pub(in crate::forma) async fn records_for(
+    pub(crate) async fn records_for(
         &self,
         project: &ProjectId,
         request: &ApplyForma,
@@ -102,7 +103,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// Store errors.
-    pub(in crate::forma) async fn policy_deletions(
+    pub(crate) async fn policy_deletions(
         &self,
         project: &ProjectId,
         forma: &Forma,
@@ -136,7 +137,7 @@ impl FormaStacks {
     }
 
     /// The records of all named policies of a project.
-    pub(in crate::forma) async fn policy_docs(
+    pub(crate) async fn policy_docs(
         &self,
         project: &ProjectId,
     ) -> Result<Vec<PolicyDoc>, ControlError> {
@@ -152,7 +153,7 @@ pub(crate) fn users_of<'s>(policy: &str, stacks: &'s [StackRecord]) -> impl Iter
 }
 
 /// Links a stack's record to the named policies that it uses, so that no concurrent destroy deletes them.
-pub(in crate::forma) fn link_to_policies(
+pub(crate) fn link_to_policies(
     write: &mut ObjectWrite,
     project: &ProjectId,
     shared: &BTreeMap<String, Json>,
@@ -170,7 +171,7 @@ pub(in crate::forma) fn link_to_policies(
 }
 
 /// The change that stores a stack's record as it is in memory, and keeps its links to named policies.
-pub(in crate::forma) async fn rewrite(
+pub(crate) async fn rewrite(
     reader: &dyn Reader,
     project: &ProjectId,
     record: &StackRecord,

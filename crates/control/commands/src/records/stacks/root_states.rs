@@ -22,14 +22,14 @@ const MAX_MATCHES: usize = 200;
 
 /// A [`RootState`] in the record of its stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::forma) struct RecordedState {
+pub(crate) struct RecordedState {
     backend: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     address: Option<String>,
 }
 
 /// The states of a stack, by the labels of its roots.
-pub(in crate::forma) type RecordedStates = BTreeMap<String, RecordedState>;
+pub(crate) type RecordedStates = BTreeMap<String, RecordedState>;
 
 /// The link of the stacks with a state that is described by this text.
 fn link_to(description: &str) -> Link {

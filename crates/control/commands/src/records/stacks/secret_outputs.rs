@@ -1,12 +1,10 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
 //! [`State::secret_output`] opens it for a caller.
 
-use crate::forma::stacks::outputs::{
-    OutputDeclarations, StackRows, follow, is_secret, references, refers_to_secret, resolved, row_of, shown,
-};
-use crate::forma::stacks::{STACK, StackDoc, StackRecord};
-use crate::forma::state::address::Address;
-use crate::forma::{FormaStacks, State};
+use crate::formae::{FormaStacks, State};
+use crate::records::address::Address;
+use super::{STACK, StackDoc, StackRecord};
+use super::outputs::{OutputDeclarations, StackRows, follow, is_secret, references, refers_to_secret, resolved, row_of, shown};
 use formwork_access::authorise;
 use formwork_core_model::{
     ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
@@ -47,7 +45,7 @@ pub fn secret_output_names<'a>(
 }
 
 /// Whether a secret output's value is the declared one. That of `setOnce` or `keepStored` is known only to its resource.
-pub(in crate::forma) fn is_storable(value: &Expr) -> bool {
+pub(crate) fn is_storable(value: &Expr) -> bool {
     let mut is_known = true;
     value.for_each_leaf(&mut |_, leaf| {
         is_known &= !matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious);
@@ -62,7 +60,7 @@ fn associated_data(stack: &StackId, name: &str) -> Vec<u8> {
 
 impl FormaStacks {
     /// The secret outputs that a forma declares for a stack, encrypted. An unchanged one keeps its ciphertext.
-    pub(in crate::forma) fn sealed_outputs(
+    pub(crate) fn sealed_outputs(
         &self,
         forma: &Forma,
         label: &str,
@@ -84,7 +82,7 @@ impl FormaStacks {
     }
 
     /// Points a stack's outputs, the secret ones too, at the new addresses of resources. Returns whether any changed.
-    pub(in crate::forma) fn follow_outputs(
+    pub(crate) fn follow_outputs(
         &self,
         project: &ProjectId,
         stack: &StackId,
@@ -112,7 +110,7 @@ impl FormaStacks {
     }
 
     /// A stored output as another stack keeps it. A secret one is bound to its stack.
-    pub(in crate::forma) fn moved_output(&self, name: &str, stored: Json, [from, to]: [&StackId; 2]) -> Json {
+    pub(crate) fn moved_output(&self, name: &str, stored: Json, [from, to]: [&StackId; 2]) -> Json {
         let declared = if is_sealed(&stored) { self.opened(from, name, &stored) } else { None };
         declared.map_or(stored, |declared| self.sealed(to, name, &declared))
     }
@@ -125,7 +123,7 @@ impl FormaStacks {
     }
 
     /// The declaration in a stored secret output.
-    pub(in crate::forma) fn opened(
+    pub(crate) fn opened(
         &self,
         stack: &StackId,
         name: &str,

@@ -62,7 +62,7 @@ impl SettingChange {
 
     /// The takeovers of places, as changes that a review can show. Each is attached to the first stack of a file that
     /// declares its target, or else to the plan's first.
-    pub(in crate::forma) fn of_takeovers(forma: &Forma, plan: &Plan, places: &Places) -> Vec<Self> {
+    pub(crate) fn of_takeovers(forma: &Forma, plan: &Plan, places: &Places) -> Vec<Self> {
         let change = |(target, scopes): (&str, [Option<&str>; 2])| {
             let stack =
                 first_stack(forma, plan, |part| part.targets.iter().any(|own| own.as_str() == target))
@@ -79,7 +79,7 @@ impl SettingChange {
     }
 
     /// Adds the stacks that already use a shared policy to the description of its effect.
-    pub(in crate::forma) fn name_users(&mut self, stacks: &[&str]) {
+    pub(crate) fn name_users(&mut self, stacks: &[&str]) {
         if !stacks.is_empty()
             && let Some(effect) = &mut self.effect
         {
@@ -95,7 +95,7 @@ impl SettingChange {
     }
 
     /// The differences between two records of a stack. `place` finds where a member of the stack is declared.
-    pub(in crate::forma) fn of_stack(
+    pub(crate) fn of_stack(
         before: &StackDoc,
         after: &StackDoc,
         shared: &BTreeMap<String, Json>,
@@ -167,12 +167,12 @@ impl SettingChange {
 }
 
 /// Writes changes into a plan. A stack whose settings alone change joins the plan, and so is locked with the others.
-pub(in crate::forma) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
+pub(crate) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
     attach_declared(&Forma::default(), plan, changes);
 }
 
 /// [`attach`] for the changes that a forma declares. In a merged one, a shared policy involves no other file's stack.
-pub(in crate::forma) fn attach_declared(forma: &Forma, plan: &mut Plan, changes: Vec<SettingChange>) {
+pub(crate) fn attach_declared(forma: &Forma, plan: &mut Plan, changes: Vec<SettingChange>) {
     let mut by_stack: BTreeMap<String, Vec<SettingChange>> = BTreeMap::new();
     // A shared policy has no stack, so its change is attached to one that is in the plan anyway, if any. It needs no
     // lock: its record is written when the operation begins, if it is still as it was planned.
@@ -201,7 +201,7 @@ fn first_stack(forma: &Forma, plan: &Plan, declares: impl Fn(&Part) -> bool) -> 
 }
 
 /// The plan's stack with this label, which is added if it is missing.
-pub(in crate::forma) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut PlannedStack {
+pub(crate) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut PlannedStack {
     let id = if label == TARGET_STACK { target_stack(&plan.project) } else { stack_id(&plan.project, label) };
     let at = plan.stacks.iter().position(|stack| stack.id == id).unwrap_or_else(|| {
         let at = plan.stacks.partition_point(|stack| stack.id < id);

@@ -11,7 +11,7 @@ use formwork_engine::Ending;
 
 /// Marks the outputs that an apply adds or changes. Those that it declares again while they are unconfirmed are taken out
 /// of `before`, so that its plan lists them and runs even if nothing else is left to do.
-pub(in crate::forma) fn mark(declared: &OutputDeclarations, before: &mut StackDoc, after: &mut StackDoc) {
+pub(crate) fn mark(declared: &OutputDeclarations, before: &mut StackDoc, after: &mut StackDoc) {
     for (name, value) in declared {
         if before.unconfirmed_outputs.contains(name) {
             before.outputs.shift_remove(name);
@@ -24,7 +24,7 @@ pub(in crate::forma) fn mark(declared: &OutputDeclarations, before: &mut StackDo
 }
 
 /// Confirms the outputs that an operation has listed for a stack which it has written. Returns whether there were any.
-pub(in crate::forma) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
     if !ending.has_written(id) || doc.unconfirmed_outputs.is_empty() {
         return false;
     }

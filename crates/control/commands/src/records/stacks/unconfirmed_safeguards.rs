@@ -4,8 +4,8 @@
 //! or failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
 //! for every row that is removed.
 
+use crate::apply::ApplyForma;
 use super::StackDoc;
-use crate::forma::ApplyForma;
 use formwork_core_model::{DeletionPolicy, Mode, Plan, Row, RowRef, StackId, stricter};
 use formwork_engine::Ending;
 use formwork_forma_model::Safeguards;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 /// The flags that a stack has gained, and that are not known to have reached all of its resources.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(in crate::forma) struct UnconfirmedSafeguards {
+pub(crate) struct UnconfirmedSafeguards {
     flags: Safeguards,
     /// Whether the running operation reconciles the whole stack, so that its success confirms them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -23,13 +23,13 @@ pub(in crate::forma) struct UnconfirmedSafeguards {
 
 impl StackDoc {
     /// Its unconfirmed flags, each true or not set.
-    pub(in crate::forma) fn unconfirmed_flags(&self) -> Safeguards {
+    pub(crate) fn unconfirmed_flags(&self) -> Safeguards {
         self.unconfirmed_safeguards.map(|unconfirmed| unconfirmed.flags).unwrap_or_default()
     }
 
     /// The flags that count for its rows without a declaration, if a forma declares it with `declared`. Its other flags do
     /// not, since a resource may have been applied without them on purpose.
-    pub(in crate::forma) fn gained_flags(&self, declared: Safeguards) -> Safeguards {
+    pub(crate) fn gained_flags(&self, declared: Safeguards) -> Safeguards {
         declared.added_to(self.safeguards).or(self.unconfirmed_flags())
     }
 }
@@ -38,7 +38,7 @@ impl StackDoc {
 ///
 /// A reconcile takes the unconfirmed ones out of `before`, so that its plan lists them and runs even if nothing else is
 /// left to do.
-pub(in crate::forma) fn mark(
+pub(crate) fn mark(
     request: &ApplyForma,
     plan: &Plan,
     id: &StackId,
@@ -82,7 +82,7 @@ pub(in crate::forma) fn mark(
 
 /// Confirms a stack's flags if a successful operation has reconciled it, or leaves all of its rows with them. Returns
 /// whether `doc` has changed.
-pub(in crate::forma) async fn confirm(
+pub(crate) async fn confirm(
     reader: &dyn Reader,
     id: &StackId,
     doc: &mut StackDoc,

@@ -1,10 +1,10 @@
 //! Finds the stacks that a stack comes after: those whose outputs it looks up, and its declared dependencies.
 
+use crate::formae::FormaStacks;
+use crate::planning::stack_labels;
+use crate::start::labels_of;
 use super::StackDoc;
 use super::outputs::references;
-use crate::forma::FormaStacks;
-use crate::forma::plan::stack_labels;
-use crate::forma::start::labels_of;
 use formwork_core_model::{Handover, Json, Plan, ProjectId, RefTarget};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};
@@ -12,7 +12,7 @@ use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
 /// Orders the stacks of a merged forma's plan as its files say. The order also holds through its unchanged stacks.
-pub(in crate::forma) fn order_as_declared(forma: &Forma, plan: &mut Plan, handover: &mut Handover) {
+pub(crate) fn order_as_declared(forma: &Forma, plan: &mut Plan, handover: &mut Handover) {
     if !forma.is_merged() {
         return;
     }
@@ -27,7 +27,7 @@ pub(in crate::forma) fn order_as_declared(forma: &Forma, plan: &mut Plan, handov
 }
 
 /// Records the dependencies that a merged forma declares for a stack. A file by itself does not know them, and keeps them.
-pub(in crate::forma) fn record(forma: &Forma, doc: &mut StackDoc) {
+pub(crate) fn record(forma: &Forma, doc: &mut StackDoc) {
     if let Some(part) = forma.part_of(&doc.label) {
         doc.after = part.after.iter().map(ToString::to_string).collect();
     }
@@ -39,7 +39,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// The store fails.
-    pub(in crate::forma) async fn order_as_applied(
+    pub(crate) async fn order_as_applied(
         &self,
         forma: Option<&Forma>,
         plan: &mut Plan,

@@ -4,10 +4,11 @@
 //! stay beside them until a reconcile of the whole stack has succeeded. A reconcile without changes is no operation, and
 //! stores its lookups with its side records.
 
+use crate::apply::ApplyForma;
+use crate::formae::FormaStacks;
+use crate::planning::stack_labels;
+use crate::records::stacks::{StackDoc, StackRecord, policies, upstreams};
 use super::behind::Upstreams;
-use crate::forma::plan::stack_labels;
-use crate::forma::stacks::{StackDoc, StackRecord, policies, upstreams};
-use crate::forma::{ApplyForma, FormaStacks, lookups};
 use formwork_core_model::{Action, Mode, Plan, RowId, StackId};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_engine::Ending;
@@ -22,7 +23,7 @@ const MAX_FORMER: usize = 16;
 
 /// The facts that decide, beside its lookups and rows, whether a stack is behind.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(in crate::forma) struct TakenValues {
+pub(crate) struct TakenValues {
     /// Whether the running operation reconciles the whole stack, so that its success ends the unconfirmed lookups.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_reconciling: bool,
@@ -32,14 +33,14 @@ pub(in crate::forma) struct TakenValues {
 }
 
 impl TakenValues {
-    pub(in crate::forma) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
 impl StackDoc {
     /// The lookups of outputs whose answers its resources may have.
-    pub(in crate::forma) fn held_lookups(&self) -> impl Iterator<Item = &Lookup> {
+    pub(crate) fn held_lookups(&self) -> impl Iterator<Item = &Lookup> {
         self.unconfirmed_lookups.iter().chain(&self.lookups).filter(|lookup| is_of_outputs(lookup))
     }
 }
@@ -49,7 +50,7 @@ fn is_of_outputs(lookup: &Lookup) -> bool {
 }
 
 /// The stacks that a forma declares, also those that its plan leaves out because they do not change or have to wait.
-pub(in crate::forma) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
+pub(crate) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
     let mut labels = stack_labels(forma);
     labels.extend(forma.parts.iter().flat_map(|part| &part.stacks).map(ToString::to_string));
     labels.extend(forma.waiting.iter().flat_map(|waiting| &waiting.stacks).map(ToString::to_string));
@@ -57,7 +58,7 @@ pub(in crate::forma) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<
 }
 
 /// Adds to the plan of an apply the writes that record the values which its stacks take from others.
-pub(in crate::forma) async fn catch_up(
+pub(crate) async fn catch_up(
     stacks: &FormaStacks,
     request: &ApplyForma,
     prepared: &mut PreparedPlan,
@@ -108,7 +109,7 @@ async fn caught_up(
     if is_whole {
         upstreams::record(forma, &mut doc);
         let answers: Vec<Lookup> =
-            lookups::kept(forma, &doc.label).into_iter().filter(is_of_outputs).collect();
+            crate::records::lookups::kept(forma, &doc.label).into_iter().filter(is_of_outputs).collect();
         if !doc.lookups.iter().filter(|lookup| is_of_outputs(lookup)).eq(&answers) {
             doc.lookups.retain(|lookup| !is_of_outputs(lookup));
             doc.lookups.extend(answers);
@@ -134,7 +135,7 @@ async fn caught_up(
 }
 
 /// Drops a stack's former answers if the ending operation has reconciled it. Returns whether `doc` has changed.
-pub(in crate::forma) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
     let was_reconciling = std::mem::take(&mut doc.taken.is_reconciling);
     if was_reconciling && ending.has_finished(id) {
         doc.unconfirmed_lookups.clear();

@@ -18,5 +18,5 @@ mod references;
 mod users;
 
 pub use behind::{ChangedUpstream, Upstreams};
-pub(super) use catch_up::{TakenValues, catch_up, confirm, declared_stacks};
+pub(crate) use catch_up::{TakenValues, catch_up, confirm, declared_stacks};
 pub(crate) use users::stack_users;

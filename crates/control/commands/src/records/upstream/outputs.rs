@@ -1,9 +1,9 @@
 //! The values of outputs, in a form in which recorded, present and planned ones can be compared.
 
-use crate::forma::secrets::secret_outputs::is_sealed;
-use crate::forma::stacks::StackDoc;
-use crate::forma::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
-use crate::formation_outputs::settled_outputs;
+use crate::records::formation_outputs::settled_outputs;
+use crate::records::stacks::StackDoc;
+use crate::records::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
+use crate::records::stacks::secret_outputs::is_sealed;
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;

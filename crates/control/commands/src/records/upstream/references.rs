@@ -1,7 +1,7 @@
 //! The values that a row was sent from the resources of other stacks.
 
-use crate::forma::stacks::outputs::{references, resolved};
-use crate::forma::state::from_rows::expression;
+use crate::records::from_rows::expression;
+use crate::records::stacks::outputs::{references, resolved};
 use formwork_core_model::{
     Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefPath, RefTarget, Row, Segment,
     StackId, Stored, Visibility, digest_of, digest_of_part, same, secret_digest_at,

@@ -1,7 +1,7 @@
 //! Reads the destination of a move whose source or destination may be in a group. No I/O.
 
-use crate::forma::state::address::{Address, destination, find, is_named};
-use crate::forma::state::{ListedRow, address};
+use crate::records::address::{Address, destination, find, is_named};
+use crate::state::{ListedRow, address};
 use formwork_core_model::group::module_call_type;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -9,18 +9,18 @@ use formwork_services::error::ControlError;
 /// The names that a destination may use.
 pub(super) struct KnownNames<'a, 'r> {
     pub(super) groups: &'a [&'r ListedRow],
-    pub(super) stacks: &'a [&'a str],
+    pub(crate) stacks: &'a [&'a str],
     /// The source's stack.
     pub(super) own_stack: &'a str,
 }
 
 /// An address in a group, which may be new.
 pub(super) struct InGroup<'r> {
-    pub(super) stack: String,
-    pub(super) label: String,
+    pub(crate) stack: String,
+    pub(crate) label: String,
     /// `None` for a new group.
     pub(super) row: Option<&'r ListedRow>,
-    pub(super) address: ObjectAddress,
+    pub(crate) address: ObjectAddress,
     /// Whether the text could also be a stack and a label.
     pub(super) is_ambiguous: bool,
 }

@@ -6,14 +6,12 @@
 mod destination;
 mod list;
 mod moves;
-pub(super) mod only;
 mod removal;
-pub(super) mod requests;
 mod show;
 mod steps;
 
-use super::state::address::{Address, find, is_named};
-use super::state::{ListedRow, address, find_row};
+use crate::records::address::{Address, find, is_named};
+use super::{ListedRow, address, find_row};
 use formwork_core_model::{ErrorCode, Failure, Object};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -34,7 +32,7 @@ pub struct NamedObjects<'r> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if several have that name, or if no address follows it.
-pub(super) fn split(
+pub(crate) fn split(
     name: &str,
     groups: &[Address<'_>],
     among: &str,

@@ -1,9 +1,9 @@
 //! `state rm CALL/ADDRESS`: stops managing single objects of a group.
 
+use crate::formae::State;
+use crate::state::ListedRow;
 use super::steps::{EditedRow, edited_group, without_target};
 use super::{NamedObjects, check_answer, settled_object};
-use crate::forma::State;
-use crate::forma::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
 use formwork_core_model::{EditRole, Patch, RowId};
 use formwork_deploy::authorise::Clearance;
@@ -18,7 +18,7 @@ impl State {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for an address without an object; `OUTCOME_UNKNOWN`, `OPERATION_IN_PROGRESS`.
-    pub(in crate::forma) async fn add_removals(
+    pub(crate) async fn add_removals(
         &self,
         clearance: &Clearance,
         named: &[NamedObjects<'_>],

@@ -1,7 +1,7 @@
 //! Turns the answers of a group's plugin into the steps of a plan. No I/O.
 
-use crate::forma::stacks::settings::planned_stack;
-use crate::forma::state::ListedRow;
+use crate::records::stacks::settings::planned_stack;
+use crate::state::ListedRow;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::APPLIED_CONTENT;
 use formwork_core_model::{
@@ -19,8 +19,8 @@ use std::sync::Arc;
 
 /// One row of an edit.
 pub(super) struct EditedRow<'a> {
-    pub(super) stack: &'a str,
-    pub(super) label: &'a Label,
+    pub(crate) stack: &'a str,
+    pub(crate) label: &'a Label,
     /// `None` if it is new.
     pub(super) row: Option<&'a Row>,
     /// Its new object with the private bytes, if it gets one.

@@ -91,7 +91,7 @@ impl RestoreInputs {
 impl Restorer {
     /// If an apply asks for a restore, adds the warnings of what cannot be undone and, for a run, the encrypted
     /// [`RestoreInputs`]. Any other plan stays as it is.
-    pub(in crate::forma) async fn arm(
+    pub(crate) async fn arm(
         &self,
         clearance: &Clearance,
         prepared: &mut PreparedPlan,

@@ -1,7 +1,7 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
 
-use crate::forma::generators::is_holder;
-use crate::forma::undo::created::can_put_back;
+use crate::planning::generators::is_holder;
+use crate::planning::takeovers::can_put_back;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Object, Path, Row, StepId, TargetName};
 use formwork_services::types::catalog::TypeCatalog;

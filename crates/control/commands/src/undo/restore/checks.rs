@@ -1,12 +1,12 @@
 //! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
 //! only warn.
 
+use crate::planning::FormaPlanInput;
+use crate::planning::generators::is_inner_holder;
 use super::arming::RestoreInputs;
 use super::change::RestoreAction;
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
-use crate::forma::generators::is_inner_holder;
-use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
 use formwork_core_model::{
     Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 
 impl Survey {
     /// The rows whose drift the restore must not overwrite.
-    pub(in crate::forma) fn rows_keeping_drift(&self) -> BTreeSet<RowId> {
+    pub(crate) fn rows_keeping_drift(&self) -> BTreeSet<RowId> {
         let mut rows = BTreeSet::new();
         for change in self.changes.values() {
             let row = &change.now;

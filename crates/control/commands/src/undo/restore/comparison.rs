@@ -1,9 +1,9 @@
 //! Compares an object after a restore with the one that the apply has found. It names paths and no values, since anyone who may
 //! see the apply can read the report.
 
+use crate::undo::added::{Added, added, is_blank, sendable};
 use super::before::Before;
 use super::secrets::read_digest;
-use crate::forma::undo::added::{Added, added, is_blank, sendable};
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::UNDECLARABLE;
 use formwork_core_model::{
@@ -24,8 +24,8 @@ pub(super) struct Baseline(pub(super) Vec<Expectation>);
 /// The state to which one object is to return.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Expectation {
-    pub(super) row: RowId,
-    pub(super) stack: StackId,
+    pub(crate) row: RowId,
+    pub(crate) stack: StackId,
     /// The position of its entry in the report. Without one, it is listed only if it differs.
     pub(super) entry: Option<usize>,
     /// Its intended outcome.
@@ -57,7 +57,7 @@ pub(super) enum Proof {
 
 /// An object after the restore.
 pub(super) struct After<'a> {
-    pub(super) row: &'a Row,
+    pub(crate) row: &'a Row,
     pub(super) object: &'a Object,
     /// Its properties; `None` if its type cannot be read.
     pub(super) live: Option<&'a Stored>,

@@ -22,14 +22,12 @@ mod refusals;
 mod secrets;
 mod survey;
 mod values;
-mod view;
 
-pub(super) use survey::Survey;
-pub(super) use view::RowView;
+pub(crate) use survey::Survey;
 
-use super::{FormaPlanner, FormaStacks};
-use crate::forma::AppliedForma;
-use crate::forma::generators::TextReader;
+use crate::apply::AppliedForma;
+use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::generators::TextReader;
 use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
@@ -124,7 +122,7 @@ impl Restorer {
     }
 
     /// Watches an apply that has just started and asks for a restore, to restore it if it fails.
-    pub(super) fn attend_started(self: &Arc<Self>, applied: &AppliedForma) {
+    pub(crate) fn attend_started(self: &Arc<Self>, applied: &AppliedForma) {
         if let Some(apply) = &applied.operation
             && applied.planned.plan.restore == Some(RestoreRole::Apply)
         {
@@ -297,7 +295,7 @@ impl Restorer {
             return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
         }
         let caller = self.caller_of(&record).await?;
-        let effects = Effects::on_stacks(super::start::labels_of(&plan));
+        let effects = Effects::on_stacks(crate::start::labels_of(&plan));
         let clearance =
             self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;

@@ -2,22 +2,22 @@
 //!
 //! A *survey* lists the changed resources, each with its intended action.
 
+use crate::planning::FormaPlanInput;
+use crate::planning::checks::CommandChecks;
+use crate::planning::command::Command;
+use crate::planning::local_files::{LocalFiles, Resend};
+use crate::planning::row_view::{Address, RowView, mask_of};
+use crate::records::from_rows::{by_id, without_former_references};
+use crate::start::record_conflict;
+use crate::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
+use crate::undo::rollback::{PresentSecrets, Undone, keep_versions, missing_values, opened};
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
 use super::outcomes::{intended_report, steps_by_row};
 use super::secrets::{drifted_secret, is_unchanged, kept_paths, own_secrets};
 use super::survey::Survey;
 use super::values::EarlierValues;
-use super::view::{Address, mask_of};
-use super::{Restorer, RowView};
-use crate::forma::local_files::{LocalFiles, Resend};
-use crate::forma::plan::FormaPlanInput;
-use crate::forma::plan::checks::CommandChecks;
-use crate::forma::plan::command::Command;
-use crate::forma::rollback::{PresentSecrets, Undone, keep_versions, missing_values, opened};
-use crate::forma::start::record_conflict;
-use crate::forma::state::from_rows::{by_id, without_former_references};
-use crate::forma::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
+use super::Restorer;
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, Desired, Digest, Expr, ExprLeaf, Guard, Label, Matching, Mode,
@@ -40,8 +40,8 @@ use std::sync::Arc;
 
 /// The declaration that returns a resource.
 pub(super) struct Declaration {
-    pub(super) row: RowId,
-    pub(super) stack: StackId,
+    pub(crate) row: RowId,
+    pub(crate) stack: StackId,
     pub(super) resource: ResourceDesired,
     adjustment: Adjustment,
     /// The paths of the secrets that stay as the apply has set them.

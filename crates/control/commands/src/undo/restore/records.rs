@@ -1,8 +1,8 @@
 //! Restores the records of stacks and named policies, which an apply writes when it begins.
 
-use crate::forma::FormaStacks;
-use crate::forma::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
-use crate::forma::stacks::{StackDoc, all_stacks};
+use crate::formae::FormaStacks;
+use crate::records::stacks::{StackDoc, all_stacks};
+use crate::records::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
 use formwork_core_model::{Json, ProjectId, Row, StackId, is_target_stack};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_forma_model::is_forma_stack;
@@ -54,7 +54,7 @@ impl EarlierRecords {
     }
 
     /// The writes that restore the records. `refilled` has the stacks that get a resource back, and `marked` the rows to
-    /// [mark](crate::forma::undo::created).
+    /// [mark](crate::planning::takeovers).
     pub(super) async fn writes(
         &self,
         stacks: &FormaStacks,

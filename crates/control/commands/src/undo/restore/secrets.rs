@@ -1,8 +1,8 @@
 //! The secrets in a restore. The history has only their digests, so their plaintexts are collected before the apply.
 
+use crate::planning::local_files::{LocalFiles, Resend};
+use crate::records::from_rows::by_id;
 use super::Restorer;
-use crate::forma::local_files::{LocalFiles, Resend};
-use crate::forma::state::from_rows::by_id;
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,

@@ -420,7 +420,7 @@ impl ApplyProgress {
 
 impl Survey {
     /// Whether the stacks of the apply had an order, which its restore then has too.
-    pub(in crate::forma) fn has_stack_order(&self) -> bool {
+    pub(crate) fn has_stack_order(&self) -> bool {
         self.plan.order.is_some()
     }
 

@@ -11,21 +11,22 @@ mod references;
 mod secrets;
 mod way_back;
 
-pub(super) use past::Undone;
-pub(super) use secrets::{PresentSecrets, keep_versions, missing_values, opened};
+pub(crate) use past::Undone;
+pub(crate) use secrets::{PresentSecrets, keep_versions, missing_values, opened};
 
-use super::plan::FormaPlanInput;
-use super::plan::checks::CommandChecks;
-use super::plan::command::Command;
-use super::plan::desired_state::PlannedState;
-use super::stacks::{NamedStack, StackDoc};
-use super::start::show_or_start;
-use super::state::address::{Address, find};
-use super::state::from_rows::by_id;
-use super::undo::created::{add_earlier_records, can_put_back, forget_or_delete};
-use super::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
-use super::{Formae, Origin};
-use crate::forma::AppliedForma;
+use crate::apply::AppliedForma;
+use crate::formae::Formae;
+use crate::planning::FormaPlanInput;
+use crate::planning::checks::CommandChecks;
+use crate::planning::command::Command;
+use crate::planning::desired_state::PlannedState;
+use crate::planning::takeovers::{add_earlier_records, can_put_back, forget_or_delete};
+use crate::records::address::{Address, find};
+use crate::records::from_rows::by_id;
+use crate::records::stacks::{NamedStack, StackDoc};
+use crate::records::stacks::origin::Origin;
+use crate::start::show_or_start;
+use super::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use defaults::Overridden;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{

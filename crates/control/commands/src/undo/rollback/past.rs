@@ -1,6 +1,6 @@
 //! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
 
-use crate::forma::stacks::NamedStack;
+use crate::records::stacks::NamedStack;
 use formwork_core_model::{
     ErrorCode, Object, OperationId, Ownership, ProjectId, Row, RowId, StackId, Stored,
 };
@@ -19,15 +19,15 @@ const EDITED: &str = "its objects were moved, imported or removed from the state
 
 /// A resource that a later operation has changed. It has at least one of its two rows.
 #[derive(Clone)]
-pub(in crate::forma) struct Undone {
+pub(crate) struct Undone {
     /// Its row after the operation, if it had an object in the stack.
-    pub(in crate::forma) then: Option<Row>,
+    pub(crate) then: Option<Row>,
     /// Its row now, if that is live and in the stack.
-    pub(in crate::forma) now: Option<Row>,
+    pub(crate) now: Option<Row>,
     /// Its sent properties as each of those operations found them, newest first.
-    pub(in crate::forma) versions: Vec<(OperationId, Stored)>,
+    pub(crate) versions: Vec<(OperationId, Stored)>,
     /// Why it cannot be rolled back, as the end of a sentence.
-    pub(in crate::forma) obstacle: Option<String>,
+    pub(crate) obstacle: Option<String>,
 }
 
 impl Undone {

@@ -1,6 +1,6 @@
 //! Rejects a rollback after which a resource would refer to one that does not exist.
 
-use crate::forma::plan::FormaPlanInput;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, RefTarget, StackDesired};
 use formwork_deploy::authorise::each_ref;
 use formwork_forma_model::stack_id;

@@ -1,10 +1,10 @@
 //! The secrets in a rollback. A value that has become secret stays so. The history has only digests, so a secret that was
 //! changed keeps its value, and a changed text with a secret in it is [missing](missing_values).
 
+use crate::planning::generators::keep_settings;
+use crate::undo::source_row;
 use super::composed::is_composed;
 use super::past::Undone;
-use crate::forma::generators::keep_settings;
-use crate::forma::undo::source_row;
 use formwork_core_model::group::{is_module_call, is_root_variable};
 use formwork_core_model::{
     Catalog as _, Diagnostic, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, ResourceDesired,
@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The secrets of a stack as they are before a rollback.
-pub(in crate::forma) struct PresentSecrets {
+pub(crate) struct PresentSecrets {
     /// By the row of the earlier declaration.
     resources: BTreeMap<RowId, SentVersions>,
     stated: StatedSecrets,
@@ -42,7 +42,7 @@ struct SentVersions {
 
 impl PresentSecrets {
     /// Collects the earlier and the latest sent properties of the changed resources. `now` has all rows of the stack.
-    pub(in crate::forma) fn of(undone: &[Undone], now: &[Row]) -> Self {
+    pub(crate) fn of(undone: &[Undone], now: &[Row]) -> Self {
         let mut resources = BTreeMap::new();
         for resource in undone {
             let Some(then) = &resource.then else { continue };
@@ -67,7 +67,7 @@ impl PresentSecrets {
     }
 
     /// Keeps the secrets in the earlier declarations. Returns a warning for each value that is not rolled back.
-    pub(in crate::forma) fn keep(
+    pub(crate) fn keep(
         &self,
         resources: &mut [ResourceDesired],
         catalog: &TypeCatalog,
@@ -167,7 +167,7 @@ impl SentVersions {
 
 /// The secrets of the earlier row that can neither be sent again nor keep their present values, each with the reason. `opened` has
 /// the plaintexts of the present ones, as far as they are known.
-pub(in crate::forma) fn missing_values(
+pub(crate) fn missing_values(
     then: &Row,
     now: Option<&Row>,
     opened: &Stored,
@@ -210,7 +210,7 @@ fn is_bare(path: &Path, opened: &Stored) -> bool {
 
 /// Gives the write-only secrets among the `kept` ones their present versions. With the earlier version, no later apply would send
 /// the earlier value.
-pub(in crate::forma) fn keep_versions(resource: &mut ResourceDesired, present: &Stored, kept: &[Path]) {
+pub(crate) fn keep_versions(resource: &mut ResourceDesired, present: &Stored, kept: &[Path]) {
     for path in kept {
         let Some(Segment::Key(name)) = path.segments().last() else { continue };
         let mut parent = path.clone();
@@ -226,7 +226,7 @@ pub(in crate::forma) fn keep_versions(resource: &mut ResourceDesired, present: &
 }
 
 /// A row's properties with its secrets and its texts in the clear, and whether that is all of them: some are stored only as digests.
-pub(in crate::forma) async fn opened(
+pub(crate) async fn opened(
     reader: &dyn Reader,
     key: &InstanceKey,
     row: &Row,

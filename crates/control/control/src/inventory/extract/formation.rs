@@ -4,7 +4,7 @@ use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
 use formwork_access::authorise;
-use formwork_commands::formation::{FormationRecord, live_in};
+use formwork_commands::records::formations::{FormationRecord, live_in};
 use formwork_core_model::{Json, Path, ProjectId, Row};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
@@ -132,7 +132,7 @@ fn is_name(value: &Json) -> bool {
 
 /// Makes a parameter default to its value in the last deploy.
 fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
-    if given.is_some_and(|value| value == formwork_commands::formation::notes::NO_ECHO) {
+    if given.is_some_and(|value| value == formwork_commands::template::notes::NO_ECHO) {
         parameter.insert("no_echo".to_owned(), true.into());
     }
     if let Some(value) = given

@@ -14,12 +14,12 @@ pub use terraform::{ExtractTerraform, TerraformObject};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::forma::FormaStacks;
-use formwork_commands::forma::plan::api_versions::of_row;
-use formwork_commands::forma::state::from_rows::{Rows, by_id};
-use formwork_commands::forma::state::reaped::ReapedTargets;
-use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
-use formwork_commands::formation::FormationViews;
+use formwork_commands::formae::FormaStacks;
+use formwork_commands::planning::api_versions::of_row;
+use formwork_commands::records::from_rows::{Rows, by_id};
+use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::unmanaged::UnmanagedDoc;
+use formwork_commands::template::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
@@ -185,7 +185,7 @@ impl Extractor {
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
                 let mut skipped =
-                    formwork_commands::selection::targets_of_others(&*self.reader, principal, &project)
+                    formwork_commands::records::selection::targets_of_others(&*self.reader, principal, &project)
                         .await?;
                 skipped.extend(closed.iter().cloned());
                 found = self.stacks.found_docs(&project).await?;

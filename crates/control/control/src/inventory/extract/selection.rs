@@ -1,7 +1,7 @@
 //! Decides which objects a query extracts. A part has the tags of its parent, and the cloud's default objects must be
 //! asked for.
 
-use formwork_commands::forma::state::unmanaged::UnmanagedDoc;
+use formwork_commands::records::unmanaged::UnmanagedDoc;
 use formwork_core_model::{
     Catalog as _, Json, NativeId, Object, Parent, Row, TargetName, TypeName, link_of_parent, link_of_part,
 };

@@ -2,7 +2,7 @@
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use formwork_access::stacks::APPLY;
-use formwork_commands::forma::state::from_rows::expression;
+use formwork_commands::records::from_rows::expression;
 use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
