@@ -142,8 +142,12 @@ impl Discovery {
             let mut closed = clearance.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(
-                    formwork_commands::records::selection::targets_of_others(&*self.reader, principal, &project)
-                        .await?,
+                    formwork_commands::records::selection::targets_of_others(
+                        &*self.reader,
+                        principal,
+                        &project,
+                    )
+                    .await?,
                 );
             }
             let mut rows = self.reader.rows(&target_stack(&project)).await?;

@@ -3,7 +3,7 @@
 use crate::watched_stacks::StackRef;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::template::Formations;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp, sha256_hex};

@@ -9,7 +9,7 @@ use formwork_access::actors::{REAPER, system_principal};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::FormaStacks;
 use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,

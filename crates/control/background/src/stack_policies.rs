@@ -7,14 +7,15 @@ use formwork_access::actors::{EXPIRER, RECONCILER, system_principal};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{APPLY, DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::planning::FormaPlanInput;
+use formwork_commands::destroy::{DestroyForma, DestroySelector};
+use formwork_commands::formae::Formae;
 use formwork_commands::planning::command::Command;
+use formwork_commands::planning::{FormaPlanInput, FormaPlanner};
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::stacks::StackRecord;
 use formwork_commands::records::stacks::expiry::end;
 use formwork_commands::records::stacks::paused::check_not_paused;
 use formwork_commands::start::show_or_start;
-use formwork_commands::destroy::{DestroyForma, DestroySelector};
-use formwork_commands::formae::{FormaPlanner, FormaStacks, Formae};
 use formwork_core_model::{
     Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
     Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp,

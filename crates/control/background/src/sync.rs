@@ -10,7 +10,7 @@ use formwork_access::actors::system_principal;
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::reaped::ReapedTargets;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;

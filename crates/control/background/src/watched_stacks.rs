@@ -2,10 +2,10 @@
 
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::formae::FormaStacks;
-use formwork_commands::records::stacks::StackRecord;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::formations::{FormationRecord, live_formations, live_in};
 use formwork_commands::records::selection::{covers_formation, covers_stack};
+use formwork_commands::records::stacks::StackRecord;
 use formwork_core_model::{ProjectId, StackId};
 use formwork_deploy::authorise::Effect;
 use formwork_forma_model::is_forma_stack;

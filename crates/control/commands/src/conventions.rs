@@ -2,24 +2,20 @@
 //! formations by name.
 
 use crate::planning::generators::lost_objects;
-use crate::records::formations::{FormationRecord, FormationStatus, live_formations, live_names};
-use crate::records::stacks::{STACK, StackDoc, StackRecord, all_stacks, stack_ids, stacks_with};
+use crate::records::formations::{FormationRecord, live_names};
 use crate::records::stacks::policies::users_of;
 use crate::records::stacks::settings::SettingChange;
+use crate::records::stacks::{STACK, StackDoc, StackRecord, all_stacks, stack_ids, stacks_with};
 use async_trait::async_trait;
-use formwork_access::authorise;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_deploy::shared::conventions::{StackConventions, StackOrigin};
 use formwork_deploy::shared::stack_users::StackUser;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
-use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
-use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{KeyRange, ObjectWrite, Reader, Record as _, STACK_LABEL_KEY, StackFacet};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
 pub struct FrontEndConventions;
@@ -194,45 +190,5 @@ impl StackConventions for FrontEndConventions {
     /// From a forma resource's old and new metadata, the ways of writing its values that differ.
     fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2] {
         if is_forma_stack(stack) { Annotations::changed_forms(metadata) } else { [None, None] }
-    }
-}
-
-/// Finds formations by name, for the state edits and saved plans of formae that name one.
-pub struct FormationNames {
-    reader: Arc<dyn Reader>,
-}
-
-impl FormationNames {
-    pub fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone() }
-    }
-
-    /// The stored outputs of a formation whose last deploy has succeeded. They are not for the caller to see.
-    pub(crate) async fn active_outputs(
-        &self,
-        project: &ProjectId,
-        name: &str,
-    ) -> Result<Option<Json>, ControlError> {
-        let mut formations = live_formations(&*self.reader, project).await?.into_iter();
-        let found = formations.find(|record| record.doc.name == name);
-        let active = found.filter(|record| record.doc.status == FormationStatus::Active);
-        Ok(active.map(|record| record.doc.outputs.unwrap_or_else(|| serde_json::json!({}))))
-    }
-
-    /// The name of a formation that the caller may read and whose name or id passes a test.
-    pub(crate) async fn formation_named(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        is_named: &(dyn Fn(&str) -> bool + Sync),
-    ) -> Result<Option<String>, ControlError> {
-        for record in live_formations(&*self.reader, project).await? {
-            if (is_named(&record.doc.name) || is_named(record.id.as_str()))
-                && authorise::may(principal, &record.access_request("formations:GetFormation"))
-            {
-                return Ok(Some(record.doc.name));
-            }
-        }
-        Ok(None)
     }
 }

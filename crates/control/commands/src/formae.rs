@@ -9,71 +9,24 @@
 //! - A *sealed* value is stored encrypted.
 
 use crate::apply::phases::ApplyPlanner;
-use crate::planning::generators::{RotationFinder, TextReader};
+use crate::planning::FormaPlanner;
+use crate::planning::generators::RotationFinder;
 use crate::planning::left_behind::LeftoverFinder;
 use crate::planning::lookups::SavedLookups;
 use crate::planning::targets::TargetComparer;
 use crate::planning::validate::FormaValidator;
+use crate::records::FormaStacks;
+use crate::records::formations::names::FormationNames;
 use crate::undo::restore;
-use crate::conventions::FormationNames;
 use formwork_access::Authoriser;
 use formwork_access::projects::ProjectRecords;
 use formwork_core_model::InstanceKey;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::Clock;
-use formwork_identity::Authenticator;
-use formwork_services::host::host_access::HostAccess;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::Reader;
 use std::sync::Arc;
-
-/// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
-pub struct FormaStacks {
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) key: InstanceKey,
-    /// Finds the current permissions of a policy's author.
-    pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-}
-
-impl FormaStacks {
-    pub fn new(services: &Services) -> Self {
-        Self {
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            key: services.key.clone(),
-            authenticator: services.authenticator.clone(),
-            catalog: services.catalog.clone(),
-        }
-    }
-}
-
-/// Loads and plans a desired state with its cascades. Every command on the stacks of formae calls it.
-pub struct FormaPlanner {
-    pub(crate) stacks: Arc<FormaStacks>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) texts: TextReader,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
-    pub(crate) host: Option<Arc<HostAccess>>,
-}
-
-impl FormaPlanner {
-    pub fn new(services: &Services, stacks: &Arc<FormaStacks>, pipeline: &Arc<Pipeline>) -> Self {
-        Self {
-            stacks: stacks.clone(),
-            reader: services.reader.clone(),
-            pipeline: pipeline.clone(),
-            texts: TextReader::new(services, stacks),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-            host: services.host.clone(),
-        }
-    }
-}
 
 /// Checks, plans, applies and destroys formae.
 pub struct Formae {

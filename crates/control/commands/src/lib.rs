@@ -1,8 +1,12 @@
-//! The use cases of the two front ends: `forma/` applies, destroys and rolls back formae, and `formation/` deploys
-//! templates. `operations/` follows and cancels their runs.
+//! The commands that change or show stacks, in three levels. Each uses only lower ones.
 //!
-//! The front ends do not use each other. `conventions.rs`, `formation_outputs.rs`, `formation_owner.rs` and `selection.rs`
-//! know the records of both, and `planning.rs` has the work that their phases share.
+//! 1. The *verbs*: `apply/`, `destroy/`, `undo/`, `rotate/`, `state/`, `export/` and `template/`. None imports another.
+//! 2. `planning/` turns a desired state into a plan that the guards can assess. It knows no verb.
+//! 3. `records/` reads and writes the records of stacks and formations. It never plans.
+//!
+//! The verbs of formae are methods of the types in `formae.rs`, and end in `start.rs`. `plan_file.rs` saves the plan of an
+//! apply or a destroy, and `operations/` follows and cancels runs. `conventions.rs` tells the pipeline how the stacks of
+//! formae differ from formations.
 //!
 //! The terms that all use cases share are defined in [`formwork_services`].
 

@@ -4,18 +4,17 @@
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
 
-use crate::apply::{AppliedForma, ApplyForma};
+use crate::apply::ApplyForma;
 use crate::apply::snapshot::plan_snapshot;
 use crate::apply::unchanged_stacks::{Narrowed, narrow};
 use crate::destroy::DestroyForma;
+use crate::destroy::saved_destroy::{SavedDestroy, declared_roots};
 use crate::formae::Formae;
-use crate::planning::PlannedForma;
 use crate::planning::lookups::SavedRead;
 use crate::planning::shared_targets::shared_targets;
-use crate::records::stacks::NamedStack;
 use crate::records::stacks::origin::{Origin, Owners};
-use super::destroy::saved_destroy::{SavedDestroy, declared_roots};
-use super::start::{labels_of, show_or_start};
+use crate::records::stacks::{NamedStack, labels_of};
+use crate::start::{AppliedForma, PlannedForma, show_or_start};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
@@ -197,7 +196,13 @@ impl Formae {
                 effects: clearance.effects(),
                 reads: self
                     .saved_lookups
-                    .reads_to_repeat(clearance, request, &planned.plan, &planned.changes)
+                    .reads_to_repeat(
+                        clearance,
+                        &request.forma,
+                        &request.options,
+                        &planned.plan,
+                        &planned.changes,
+                    )
                     .await?,
                 earlier_outputs,
                 destroy: None,

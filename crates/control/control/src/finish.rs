@@ -1,11 +1,14 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use async_trait::async_trait;
+use formwork_commands::records::formations::declared_properties::DeclaredProperties;
+use formwork_commands::records::formations::retry::FailedDeploy;
+use formwork_commands::records::formations::{
+    FormationDoc, FormationStatus, PendingDeploy, TYPE as FORMATION, live_link,
+};
 use formwork_commands::records::stacks::{STACK, confirmed, emptied};
 use formwork_commands::records::unmanaged::found_id;
-use formwork_commands::records::formations::{FormationDoc, FormationStatus, PendingDeploy, TYPE as FORMATION, live_link};
-use formwork_commands::records::formations::declared_properties::DeclaredProperties;
-use formwork_commands::template::{FailedDeploy, Lineage, RevisionSource, forget_revisions, keep_revision};
+use formwork_commands::template::{Lineage, RevisionSource, forget_revisions, keep_revision};
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_deploy::consult::refresh::{read_log, stranded};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;

@@ -31,13 +31,13 @@ mod overview;
 mod rules;
 
 pub use control::{Control, ControlOptions};
-pub use formwork_access::sign_on;
 pub use formwork_access::audit_callers::AuditCaller;
 pub use formwork_access::audit_events::{AuditEvent, AuditEvents, AuditFilter, AuditKind};
 pub use formwork_access::audit_log::{AuditEntry, AuditLog};
 pub use formwork_access::authenticate::{Authentication, PlatformDirectory};
 pub use formwork_access::logins::{Identity, Logins};
 pub use formwork_access::projects::Project;
+pub use formwork_access::sign_on;
 pub use formwork_access::tokens::Tokens;
 pub use formwork_access::user_changes::UserChange;
 pub use formwork_access::users::Users;
@@ -54,12 +54,14 @@ pub use formwork_background::stack_policies::{PolicyAction, StackPolicies};
 pub use formwork_background::sync::{Syncer, Synchronize};
 pub use formwork_background::sync_report::{SkipScope, SkippedObjects, Synchronized};
 pub use formwork_background::sync_schedule::{Cadence, SyncTimers};
-pub use formwork_commands::apply::{AppliedForma, ApplyForma};
+pub use formwork_commands::apply::ApplyForma;
 pub use formwork_commands::destroy::{DestroyForma, DestroySelector};
 pub use formwork_commands::formae::{Formae, State};
-pub use formwork_commands::operations::{CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations, ResourceUpdate, UpdateState};
+pub use formwork_commands::operations::{
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
+    ResourceUpdate, UpdateState,
+};
 pub use formwork_commands::plan_file::ApplyPlanFile;
-pub use formwork_commands::planning::PlannedForma;
 pub use formwork_commands::planning::lookups::{LookUp, PlannedOutputs};
 pub use formwork_commands::records::formations::FormationStatus;
 pub use formwork_commands::records::stacks::outputs::StackOutputs;
@@ -67,10 +69,15 @@ pub use formwork_commands::records::stacks::settings::SettingChange;
 pub use formwork_commands::records::upstream::ChangedUpstream;
 pub use formwork_commands::rotate::Rotate;
 pub use formwork_commands::rotate::list::{GeneratorUser, ListedGenerator};
-pub use formwork_commands::state::{ForgetResources, StateEntry};
+pub use formwork_commands::start::{AppliedForma, PlannedForma};
 pub use formwork_commands::state::divergences::{Divergence, DivergenceBasis};
 pub use formwork_commands::state::state_move::MoveResource;
-pub use formwork_commands::template::{CreateFormation, Deploy, DiscoveryScope, FormationView, FormationViews, Formations, GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge, PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation};
+pub use formwork_commands::state::{ForgetResources, StateEntry};
+pub use formwork_commands::template::{
+    CreateFormation, Deploy, DiscoveryScope, FormationView, FormationViews, Formations, GraphEdgeView,
+    GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge, PurgedFormation,
+    RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
+};
 pub use formwork_commands::undo::restore::RestoreDeletes;
 pub use formwork_commands::undo::rollback::RollBack;
 pub use formwork_deploy::approval::{Coverage, Decision, Participant, Requirement};
@@ -82,42 +89,56 @@ pub use formwork_deploy::describe::details::{ChangeDetails, InnerChange, Propert
 pub use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
 pub use formwork_deploy::prepare::unread::{KnownChange, RefreshReport};
 pub use formwork_deploy::sent_code::{SentCode, Upload};
+pub use formwork_deploy::shared::history::interrupted::{
+    InterruptedOperation, PendingRollback, RollbackDelete,
+};
 pub use formwork_deploy::shared::history::{Provenance, StartedIn};
-pub use formwork_deploy::shared::history::interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use formwork_deploy::shared::request::Refresh;
 pub use formwork_deploy::shared::request::decisions::Decisions;
 pub use formwork_deploy::shared::request::emergency::EmergencyReason;
 pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource, SavedAt};
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
 pub use formwork_deploy::shared::stack_users::StackUser;
-pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
+pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
 pub use formwork_iam::ROLES;
-pub use formwork_identity::{ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, PullRequest, Role, Standing, TokenRecord, UserKind, UserView, Via};
 pub use formwork_identity::admin_token::{Home, Registration};
+pub use formwork_identity::{
+    ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, PullRequest,
+    Role, Standing, TokenRecord, UserKind, UserView, Via,
+};
 pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_planner::without_foreign;
 pub use formwork_platform::{Made, UpdateMode};
 pub use formwork_plugin::HostPaths;
-pub use formwork_reviews::{Review, ReviewFilter, Reviews};
 pub use formwork_reviews::outcome::ReviewOutcome;
 pub use formwork_reviews::proposal::Proposal;
 pub use formwork_reviews::submit::{RenderPlan, Submission};
+pub use formwork_reviews::{Review, ReviewFilter, Reviews};
 pub use formwork_services::error::{ControlError, Refusal};
-pub use formwork_services::host::host_access::{CheckPackage, HostAccess, HostVariables, InstalledModules, KernelRisk, SentCodeAccess};
+pub use formwork_services::host::host_access::{
+    CheckPackage, HostAccess, HostVariables, InstalledModules, KernelRisk, SentCodeAccess,
+};
 pub use formwork_services::request::environment::EnvironmentName;
 pub use formwork_services::request::input::{JsonMap, Parameters, TemplateInput};
-pub use formwork_services::services::rule_engine;
 pub use formwork_services::services::notifier::Notifier;
+pub use formwork_services::services::rule_engine;
 pub use formwork_services::services::tally::{Census, DriftChecks};
 pub use formwork_services::types::catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
 pub use formwork_store_core::ReviewStatus;
 pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
-pub use inventory::{DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift, StackDrift, Stats, TerraformObject, Vitals};
+pub use inventory::{
+    DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
+    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,
+    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
+    StackDrift, Stats, TerraformObject, Vitals,
+};
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};
-pub use overview::{GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary, StateGraph, StateNode, VisibleStack};
+pub use overview::{
+    GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary, StateGraph,
+    StateNode, VisibleStack,
+};
 pub use rules::{Replay, ReplayedOperation, Rules};
-

@@ -8,9 +8,9 @@ use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
 use crate::{Review, Reviews, sees, teams, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::destroy::saved_destroy::declared_roots;
 use formwork_commands::apply::ApplyForma;
-use formwork_commands::planning::PlannedForma;
+use formwork_commands::destroy::saved_destroy::declared_roots;
+use formwork_commands::start::PlannedForma;
 use formwork_core_model::{
     Diagnostic, ErrorCode, Json, Path, PlanHash, ProjectId, Sealed, TARGET_STACK, digest_of,
 };

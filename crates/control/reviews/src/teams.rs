@@ -4,7 +4,7 @@
 
 use crate::knows_stack;
 use crate::notes::sources_of_secrets;
-use formwork_commands::planning::PlannedForma;
+use formwork_commands::start::PlannedForma;
 use formwork_core_model::{Action, Json, TARGET_STACK, is_target_stack};
 use formwork_deploy::approval::{ReviewDoc, ReviewRecord};
 use formwork_deploy::shared::steps::changes_state;

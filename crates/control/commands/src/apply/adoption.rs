@@ -1,9 +1,9 @@
 //! Imports in a forma: an apply that only adopts the objects of a Terraform state, the objects that `importId` names,
 //! and each `importId` whose object has already been imported.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::FormaPlanInput;
 use super::patch::PatchCompleter;
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::FormaStacks;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,

@@ -1,8 +1,8 @@
 //! Finds the rows and settings that an apply [confirms](formwork_deploy::shared::history::confirmations). An apply that has nothing to
 //! change confirms that the parts which it declares match its source.
 
-use crate::planning::stack_labels;
 use super::ApplyForma;
+use crate::records::stacks::stack_labels;
 use formwork_core_model::{Mode, Plan, StackId, TARGET_STACK, is_target_stack};
 use formwork_deploy::shared::history::confirmations::PartsByStack;
 use formwork_forma_model::Stack;

@@ -1,8 +1,8 @@
 //! Create options: properties that only affect how an object is created. Adding one to the declaration of an existing
 //! object must not change that object.
 
-use crate::planning::FormaPlanInput;
 use super::adoption::{by_name, possible_keys};
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{Catalog as _, Expr, Path, Segment, Stored};
 use formwork_services::types::catalog::TypeCatalog;
 

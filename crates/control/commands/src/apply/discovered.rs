@@ -1,7 +1,7 @@
 //! Imports an object that discovery has found, in place of the create that a forma asks for.
 
-use crate::planning::FormaPlanInput;
 use super::adoption::Adopter;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::Instances;

@@ -3,14 +3,15 @@
 //! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
 
-use crate::planning::left_behind::{LeftoverFinder, destroy_command};
-use crate::records::stacks::{NamedStack, StackDoc};
 use super::ApplyForma;
+use crate::planning::left_behind::{FormaRun, LeftoverFinder, destroy_command, resources, untouched};
+use crate::records::stacks::{NamedStack, StackDoc};
 use formwork_core_model::{
-    Desired, Diagnostic, ErrorCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
-    StackId, StackKey, is_target_stack,
+    Desired, Diagnostic, ErrorCode, Matching, Mode, OperationRecord, Ownership, Plan, ProjectId,
+    StackDesired, StackId, StackKey, is_target_stack,
 };
 use formwork_forma_model::Stack;
+use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 
@@ -28,6 +29,65 @@ enum EmptyStackMeaning {
 }
 
 impl LeftoverFinder {
+    /// A warning for each stack that a forma declares without resources and that keeps some.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if it is one of the `doubtful` ones, which the forma may be meant to empty.
+    pub(super) async fn emptied_stacks(
+        &self,
+        request: &ApplyForma,
+        known: &[NamedStack],
+        doubtful: &[StackId],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = &request.forma;
+        let mut warnings = Vec::new();
+        if request.mode != Mode::Reconcile {
+            return Ok(warnings);
+        }
+        for stack in &forma.stacks {
+            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
+            let Some(known) = known.iter().find(|candidate| is_empty && candidate.label == *stack.label)
+            else {
+                continue;
+            };
+            let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
+            if count == 0 {
+                continue;
+            }
+            if doubtful.contains(&known.id) {
+                return Err(in_doubt(request, stack));
+            }
+            let label = &stack.label;
+            let message = format!(
+                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {}",
+                resources(count)
+            );
+            let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, stack.path.clone(), message)
+                .refined(ErrorCode::EmptyStack);
+            let command = destroy_command(label, request.project_id.as_ref());
+            let hint = format!("to delete the stack's resources, run `{command}`");
+            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
+        }
+        Ok(warnings)
+    }
+
+    /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
+    pub(super) async fn left_by_apply(
+        &self,
+        principal: &Principal,
+        request: &ApplyForma,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if request.mode == Mode::Patch {
+            return Ok(Vec::new());
+        }
+        let project_id = request.project_id.as_ref();
+        let origin = &request.origin();
+        let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
+        self.undeclared_by_files(principal, run, plan).await
+    }
+
     /// Adds the stacks that a reconcile certainly empties to its desired state. Returns those that it may be meant to
     /// empty, which is an [error](in_doubt) unless the plan moves their resources out.
     pub(crate) async fn add_emptied(
@@ -142,7 +202,7 @@ impl LeftoverFinder {
 }
 
 /// The error for a stack that keeps resources, although the forma may be meant to empty it.
-pub(crate) fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
+fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
     let message = format!("The stack `{}` is declared without resources, but still has some", stack.label);
     let hint = format!(
         "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",

@@ -1,7 +1,7 @@
 //! Rejects a plan with an output whose operation fails on values that the plan does not change.
 
-use crate::records::stacks::outputs::{StackRows, is_secret, shown};
 use super::phases::ApplyPlanner;
+use crate::records::stacks::outputs::{StackRows, is_secret, shown};
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, FormulaError, Operand, Part, Plan,
     Ref, RefTarget,

@@ -3,8 +3,8 @@
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
 
-use crate::planning::FormaPlanInput;
 use super::former_rows::FormerRowFinder;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_forma_model::Forma;

@@ -1,13 +1,11 @@
 //! Pairs declarations with the rows that have changed their labels or names in a way that the source may not reflect: by
 //! a rollback, or by an [interrupted operation](formwork_deploy::shared::history::interrupted_renames).
 
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
-use crate::records::stacks::{NamedStack, StackDoc};
-use formwork_core_model::{Ownership, ProjectId, Row, StackId};
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::stacks::NamedStack;
+use formwork_core_model::{ProjectId, Row};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::history::interrupted_renames::find_aliases;
-use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -58,12 +56,4 @@ pub(crate) fn declares(forma: &Forma, project: &ProjectId, row: &Row) -> bool {
             && resource.type_name == row.type_name
             && stack_id(project, &resource.stack) == row.stack
     })
-}
-
-/// Updates the interrupted renames of a stack when an operation ends. Returns whether `doc` has changed.
-pub(crate) fn record(stack: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
-    // Auto-reconcile, a cascade and a state edit plan from the rows, and so say nothing about the source.
-    let is_reconciled =
-        ending.plan.stacks.iter().any(|planned| planned.id == *stack && planned.ownership == Ownership::Full);
-    doc.interrupted_renames.update(stack, ending, is_reconciled)
 }

@@ -1,8 +1,7 @@
 //! Plans as if the source had the patches that an apply leaves in place. They keep their marks, and so stay drift.
 
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
 use crate::planning::forced::by_names;
+use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
     Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path, ResourceDesired,
     Segment, Step, Stored, amend, mask,

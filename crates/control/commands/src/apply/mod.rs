@@ -1,14 +1,17 @@
-//! Applying a forma.
+//! Applies a forma, or only plans or validates it.
+//!
+//! `phases.rs` lists the phases that plan it, and `plan.rs` has that plan assessed. The remaining submodules hold the parts
+//! of phases, and the flags that only an apply has.
 
 mod adoption;
-pub(crate) mod confirmed_parts;
+mod confirmed_parts;
 mod create_options;
 mod delete_first;
 mod discovered;
-pub(crate) mod emptying;
+mod emptying;
 mod failed_outputs;
 mod former_labels;
-pub(crate) mod former_rows;
+mod former_rows;
 mod import_secrets;
 mod kept_patches;
 mod moved_away;
@@ -16,20 +19,21 @@ mod moves;
 mod patch;
 mod patch_marks;
 mod patch_references;
-pub(crate) mod pending_rotations;
+mod pending_rotations;
 pub(crate) mod phases;
+mod plan;
+mod safeguards;
 pub(crate) mod snapshot;
 mod stack_alias;
-mod stored_credentials;
+mod stacks;
 pub(crate) mod unchanged_stacks;
+mod validate;
 
 use crate::formae::Formae;
-use crate::planning::PlannedForma;
 use crate::records::stacks::origin::Origin;
-use unchanged_stacks::{Narrowed, narrow};
-use super::start::show_or_start;
+use crate::start::{AppliedForma, show_or_start};
 use formwork_access::stacks::APPLY;
-use formwork_core_model::{Mode, OnFailure, OperationId, OperationKind, ProjectId};
+use formwork_core_model::{Mode, OnFailure, OperationKind, ProjectId};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -39,6 +43,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
+use unchanged_stacks::{Narrowed, narrow};
 
 /// A request to apply a forma.
 #[derive(Clone, Debug)]
@@ -65,15 +70,6 @@ impl ApplyForma {
     pub(crate) fn origin_of(&self, stack: &str) -> Origin {
         self.origin().of_stack(&self.forma, stack)
     }
-}
-
-/// The result of starting an apply, a destroy or a state edit.
-#[derive(Clone, Debug)]
-pub struct AppliedForma {
-    /// The operation to follow; `None` if there was nothing to do or the request was a simulation.
-    pub operation: Option<OperationId>,
-    /// The plan.
-    pub planned: PlannedForma,
 }
 
 impl Formae {

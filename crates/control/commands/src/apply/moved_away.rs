@@ -3,9 +3,9 @@
 //! The source is most likely reverted, and the create would put an empty object in the place of the real one. That one
 //! cannot be taken back on a guess, since another forma may declare it.
 
+use super::former_rows::{FormerRowFinder, declares};
 use crate::planning::FormaPlanInput;
 use crate::records::stacks::StackDoc;
-use super::former_rows::{FormerRowFinder, declares};
 use formwork_core_model::{
     Diagnostic, Diagnostics, ErrorCode, Label, OperationRecord, Row, StackDesired, StackId, TypeName,
     is_target_stack,

@@ -1,9 +1,9 @@
 //! The stacks that a forma's resources may move out of.
 
-use crate::planning::FormaPlanInput;
-use crate::records::stacks::NamedStack;
 use super::ApplyForma;
 use super::phases::ApplyPlanner;
+use crate::planning::FormaPlanInput;
+use crate::records::stacks::NamedStack;
 use formwork_core_model::{Diagnostic, Mode, RowId, StackKey, is_target_stack};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;

@@ -1,10 +1,10 @@
 //! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
 //! therefore filled in from the live state, so that nothing is removed.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::FormaPlanInput;
-use crate::records::from_rows::{Rows, expression};
 use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::FormaStacks;
+use crate::records::from_rows::{Rows, expression};
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,

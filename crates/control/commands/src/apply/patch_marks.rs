@@ -1,7 +1,7 @@
 //! Marks the changes of a patch, which are drift until the stack's source has them.
 
-use crate::formae::FormaStacks;
 use crate::planning::FormaPlanInput;
+use crate::records::FormaStacks;
 use crate::records::stacks::NamedStack;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Ownership, Path, Plan, Row, RowId};
 use formwork_deploy::shared::steps::key_of;

@@ -3,11 +3,12 @@
 //! Nobody has asked for them, so one that adds an obstacle is postponed with a warning. Previews decide that for every
 //! request, so that a plan and its run agree.
 
-use crate::planning::stack_labels;
-use crate::planning::checks::CommandChecks;
-use crate::planning::generators::obstacles::Obstacle;
 use super::ApplyForma;
 use super::phases::ApplyPlanner;
+use crate::planning::checks::CommandChecks;
+use crate::planning::generators::due::{PendingRotation, PendingWork, RotationChoice};
+use crate::planning::generators::obstacles::Obstacle;
+use crate::records::stacks::stack_labels;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, RowId};
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::authorise::{Clearance, Purpose};
@@ -17,38 +18,6 @@ use formwork_identity::Principal;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
-
-/// The work of one generator's schedule.
-#[derive(Clone, Debug)]
-pub(crate) struct PendingRotation {
-    pub(crate) generator: RowId,
-    /// `STACK/LABEL`, as the generator is declared.
-    pub(crate) address: String,
-    pub(crate) work: PendingWork,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum PendingWork {
-    /// A draw, which is due since this time.
-    Draw(String),
-    /// The updates of these rows, which have an older value.
-    Finish(BTreeSet<RowId>),
-}
-
-/// The pending rotations in one planning of a forma.
-#[derive(Default)]
-pub(crate) struct RotationChoice {
-    /// The generators whose rotations are planned.
-    pub(crate) accepted: BTreeSet<RowId>,
-    /// The others that planning has found.
-    pub(crate) left_out: Vec<PendingRotation>,
-}
-
-impl RotationChoice {
-    fn of(accepted: BTreeSet<RowId>) -> Self {
-        Self { accepted, left_out: Vec::new() }
-    }
-}
 
 impl ApplyPlanner {
     /// Plans a forma with those of its pending rotations that can run.

@@ -1,29 +1,28 @@
 //! The phases that turn a forma into a plan which the guards can assess. Each takes the result of the one before.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::{FormaPlanInput, forced, object_requests, safeguards, secret_settings, selection, stack_labels};
+use super::adoption::Adopter;
+use super::former_rows::FormerRowFinder;
+use super::patch::PatchCompleter;
+use super::stack_alias::{self, StackRename, StackRenamer};
+use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
 use crate::planning::checks::CommandChecks;
 use crate::planning::command::{Apply, Command};
 use crate::planning::common::admit_declarations;
 use crate::planning::desired_state::{OpenPlan, PlannedState};
 use crate::planning::generators::RotationFinder;
+use crate::planning::generators::due::RotationChoice;
 use crate::planning::left_behind::LeftoverFinder;
-use crate::planning::lookups::{OutputForecast, PlannedOutputs, self};
+use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::stored_variables::StoredVariables;
 use crate::planning::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
-use crate::planning::validate::{FormaValidator, self};
+use crate::planning::validate::{self, FormaValidator};
+use crate::planning::{FormaPlanInput, FormaPlanner, forced, object_requests, secret_settings, selection};
+use crate::records::FormaStacks;
 use crate::records::effects::PolicyEdits;
 use crate::records::misspelt_stacks::StackLabels;
 use crate::records::reaped::ReapedTargets;
-use crate::records::stacks::{NamedStack, RecordChanges, paused, upstreams};
-use crate::records::stacks::settings::{SettingChange, self};
-use super::ApplyForma;
-use super::pending_rotations::RotationChoice;
-use super::stack_alias::{StackRename, StackRenamer, self};
-use super::adoption::Adopter;
-use super::former_rows::FormerRowFinder;
-use super::patch::PatchCompleter;
-use super::{adoption, create_options, delete_first, kept_patches, moves, patch_marks};
+use crate::records::stacks::settings::{self, SettingChange};
+use crate::records::stacks::{NamedStack, RecordChanges, paused, stack_labels, upstreams};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
@@ -233,7 +232,7 @@ impl ApplyPlanner {
         warnings.extend(self.stacks.check_outputs(clearance, project, &request.forma).await?);
 
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
-        safeguards::add_stack_flags(&whole.forma, &mut stacks);
+        super::safeguards::add_stack_flags(&whole.forma, &mut stacks);
         self.check_stacks_exist(clearance, project, request, &stacks).await?;
         warnings.extend(request.origin().check(
             request.mode,
@@ -286,10 +285,16 @@ impl ApplyPlanner {
         let Loaded { mut input, mut findings } = loaded;
         let Findings { stacks, instances, warnings, .. } = &mut findings;
         let _stage = Stage::for_desired("complete", &input.desired);
-        safeguards::extend_gained(request, stacks, &mut input)?;
-        warnings.extend(safeguards::inherit(request, stacks, &mut input));
+        super::safeguards::extend_gained(request, stacks, &mut input)?;
+        warnings.extend(super::safeguards::inherit(request, stacks, &mut input));
         warnings.extend(
-            Box::pin(StoredVariables::of(&self.pipeline).complete(clearance, whole, &mut input)).await?,
+            Box::pin(StoredVariables::of(&self.pipeline).complete(
+                clearance,
+                &whole.forma,
+                whole.mode,
+                &mut input,
+            ))
+            .await?,
         );
         if request.mode == Mode::Patch {
             self.patches.read_partly_declared(clearance, &whole.forma.defaults, &mut input).await?;
@@ -356,7 +361,7 @@ impl ApplyPlanner {
             let secrets = formwork_planner::decide_new_labels(&input.request(&self.planner)).moved_secrets;
             self.check_no_users_elsewhere(input, secrets).await?;
         }
-        crate::records::lookups::check_undisturbed(&request.forma, plan)?;
+        crate::planning::lookups::checks::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
         self.check_computable_outputs(clearance, &whole.forma, plan).await?;
@@ -381,7 +386,8 @@ impl ApplyPlanner {
         let input = &state.input;
         let plan = &mut state.output.plan;
         let _stage = Stage::for_desired("record", &input.desired);
-        let mut changes = self.stacks.records_for(project, request, &stacks, plan).await?;
+        let mut changes =
+            self.stacks.records_for(&request.forma, request.mode, &request.origin(), &stacks, plan).await?;
         warnings.extend(self.renamer.follow_renames(clearance, renames, &stacks, plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);

@@ -3,11 +3,11 @@
 //! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
 //! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
 
-use crate::formae::FormaStacks;
+use super::ApplyForma;
 use crate::planning::FormaPlanInput;
+use crate::records::FormaStacks;
 use crate::records::address::Address;
 use crate::records::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
-use super::ApplyForma;
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan, ProjectId,
     StackDesired, StackKey, TypeName,

@@ -4,12 +4,13 @@
 //! this plan changes, as if it declared no others. So an unchanged stack is not locked, gets no history entry, needs no
 //! approval and no right to apply, and outdates the plan only through the values that it uses.
 
-use crate::formae::Formae;
-use crate::planning::{notes, selection, stack_labels};
-use crate::planning::checks::CommandChecks;
-use crate::records::stacks::settings::SettingChange;
-use crate::records::upstream::{catch_up, declared_stacks};
 use super::{ApplyForma, confirmed_parts};
+use crate::formae::Formae;
+use crate::planning::checks::CommandChecks;
+use crate::planning::{notes, selection};
+use crate::records::stacks::settings::SettingChange;
+use crate::records::stacks::stack_labels;
+use crate::records::upstream::{catch_up, declared_stacks};
 use formwork_core_model::{Action, Diagnostic, Patch, ProjectId, RowRef, StackId, Step, is_target_stack};
 use formwork_deploy::assess::{AssessRequest, Preview};
 use formwork_deploy::authorise::Purpose;
@@ -114,7 +115,7 @@ async fn add_side_records(
         step.action = Action::NoOp;
     }
     whole.file_changes = formae.applies.file_changes(&changed.project, request, warnings).await?;
-    Box::pin(catch_up(&formae.stacks, request, whole)).await?;
+    Box::pin(catch_up(&formae.stacks, &request.forma, request.mode, whole)).await?;
     whole.file_changes.retain(|change| !changed.stacks.contains(&StackId::from(change.id.as_str())));
     // The change of one stack must not outdate the saved plans of all others.
     if changed.is_empty() {

@@ -5,26 +5,23 @@
 mod objects;
 pub mod saved_destroy;
 
-use crate::apply::AppliedForma;
-use crate::formae::{FormaPlanner, FormaStacks, Formae};
-use crate::planning::stack_labels;
-use crate::planning::common::{plan_deletion, request_from_rows};
+use crate::formae::Formae;
 use crate::planning::left_behind::FormaRun;
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
+use crate::records::FormaStacks;
 use crate::records::effects::PolicyEdits;
-use crate::records::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
-use super::start::show_or_start;
+use crate::records::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks, stack_labels};
+use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_access::stacks::DESTROY;
 use formwork_core_model::{
-    Desired, Diagnostic, ErrorCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind, Ownership,
-    Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackId, StackKey, TARGET_STACK, TypeName,
-    is_target_stack, target_stack,
+    Diagnostic, ErrorCode, Expr, Json, Label, Mode, OnFailure, OperationKind, Path, ProjectId, Row, RowId,
+    SecretSlots, StackId, TARGET_STACK, TypeName, is_target_stack,
 };
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
@@ -35,10 +32,8 @@ use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::start::retry_if_outdated;
-use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::{EnvironmentSelection, Principal};
-use formwork_planner::{KnownStacks, PlanRequest};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
@@ -596,52 +591,6 @@ impl Formae {
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks), forma)?;
         warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);
         Ok(warnings)
-    }
-}
-
-impl FormaPlanner {
-    /// Plans the deletion of the `to_delete` rows, of which the `released` ones only leave the state.
-    pub(crate) async fn plan_destroy(
-        &self,
-        project: &ProjectId,
-        all: &[(String, Vec<Row>)],
-        to_delete: &BTreeSet<RowId>,
-        released: &BTreeSet<RowId>,
-    ) -> Result<PreparedPlan, ControlError> {
-        let _phase = progress::enter(Phase::Planning);
-        let mut stacks = Vec::new();
-        let mut rows = Vec::new();
-        let targets = target_stack(project);
-        let key = StackKey::new(project.clone(), TARGET_STACK);
-        for (label, of_stack) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
-            let going: Vec<Row> =
-                of_stack.iter().filter(|row| to_delete.contains(&row.id)).cloned().collect();
-            if !going.is_empty() {
-                let key = StackKey::new(project.clone(), label.as_str());
-                let ownership = Ownership::Full;
-                let matching = Matching::TypeLabelTarget;
-                stacks.push(StackDesired::nothing(stack_id(project, label), key, ownership, matching));
-                rows.extend(going);
-            }
-        }
-        // The remaining targets are loaded too, since the deletions use their configuration.
-        let of_targets = self.reader.rows(&targets).await?;
-        let mut known = KnownStacks::new();
-        if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
-            let ownership = Ownership::Full;
-            let matching = Matching::TypeLabel;
-            let stack = StackDesired::nothing(targets, key, ownership, matching);
-            stacks.push(StackDesired { mode: Mode::Patch, ..stack });
-        } else {
-            known.insert(key, targets);
-        }
-        rows.extend(of_targets);
-        let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
-        let from_rows = request_from_rows(&desired, &rows, &self.catalog, &self.key);
-        let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, released, ..from_rows });
-        let output = planning.map_err(|found| crate::planning::safeguards::unplannable(&found))?;
-        let _stage = Stage::for_desired("prepare", &desired);
-        self.pipeline.preparer.prepare(output, rows).await
     }
 }
 

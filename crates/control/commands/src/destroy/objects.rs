@@ -2,11 +2,11 @@
 //!
 //! The call stays, so this is planned as an apply of it, in which its plugin is asked for those deletes and nothing else.
 
-use crate::apply::{AppliedForma, ApplyForma};
+use super::{DestroySet, listing_dependents};
+use crate::apply::ApplyForma;
 use crate::formae::Formae;
 use crate::planning::only::OnlySelection;
-use crate::start::show_or_start;
-use super::{DestroySet, listing_dependents};
+use crate::start::{AppliedForma, show_or_start};
 use formwork_core_model::{Action, Mode, OnFailure, OperationKind, ProjectId, Row, StackId, Step, TypeName};
 use formwork_deploy::assess::AssessedPlan;
 use formwork_deploy::authorise::{Clearance, Purpose};

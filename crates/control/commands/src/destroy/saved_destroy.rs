@@ -2,8 +2,8 @@
 //!
 //! It is planned again when it runs, and fails unless it comes to the saved hash. So it notices a new dependent.
 
-use crate::records::stacks::origin::Origin;
 use super::{DestroyForma, DestroySelector};
+use crate::records::stacks::origin::Origin;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Action, Json, Plan, ProjectId, Step};
 use formwork_deploy::shared::request::options::RequestOptions;

@@ -1,8 +1,8 @@
 //! Lists, shows and cancels commands. A *command* is an operation as `formwork command` shows it. Operations on
 //! formations are included, since all operations share one table.
 
-use crate::records::selection::{SelectedOperations, check_operation_environment};
 use super::{Operations, follows, operation_view, stacks_of};
+use crate::records::selection::{SelectedOperations, check_operation_environment};
 use formwork_access::actors::source;
 use formwork_access::authorise;
 use formwork_core_model::{

@@ -1,13 +1,12 @@
 //! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
 
-use crate::formae::FormaPlanner;
-use crate::records::from_rows::Rows;
-use crate::records::stacks::StackDoc;
 use super::generators::new_followers;
-use super::FormaPlanInput;
 use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
+use super::{FormaPlanInput, FormaPlanner};
+use crate::records::from_rows::Rows;
+use crate::records::stacks::StackDoc;
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,

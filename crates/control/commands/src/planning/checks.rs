@@ -1,13 +1,12 @@
 //! The parts of the guards that need a command's source, or the records of stacks.
 
-use crate::formae::FormaPlanner;
-use crate::records::stacks::NamedStack;
-use crate::records::stacks::origin::{Origin, check_plan_deletes};
-use super::takeovers::{Confirmation, unconfirmed_deletes};
+use super::FormaPlanner;
 use super::command::Command;
 use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
 use super::shared_targets::shared_targets;
-use super::stack_labels;
+use super::takeovers::{Confirmation, unconfirmed_deletes};
+use crate::records::stacks::origin::{Origin, check_plan_deletes};
+use crate::records::stacks::{NamedStack, stack_labels};
 use async_trait::async_trait;
 use formwork_core_model::{Action, Diagnostic, Mode, Plan, RowId, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};

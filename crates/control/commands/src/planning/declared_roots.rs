@@ -1,8 +1,8 @@
 //! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
 
-use crate::formae::FormaPlanner;
-use crate::records::stacks::NamedStack;
+use super::FormaPlanner;
 use super::stored_variables::StoredVariables;
+use crate::records::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;

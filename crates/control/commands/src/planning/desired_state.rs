@@ -6,15 +6,16 @@
 //! A command that changes its declarations in view of the first plan makes that plan itself, between
 //! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
-use crate::formae::FormaPlanner;
-use super::{generators, takeovers};
-use super::local_files::LocalFiles;
 use super::checks::CommandChecks;
 use super::command::{Apply, Command, Dependents};
 use super::kept_drift::KeptDrift;
+use super::local_files::LocalFiles;
 use super::selection::forced_by_name;
-use super::{FormaPlanInput, forced, safeguards};
-use formwork_core_model::{Action, Desired, Diagnostic, OnFailure, Plan, ResourceDesired, Step};
+use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
+use crate::records::misspelt_stacks::StackLabels;
+use formwork_core_model::{
+    Action, Desired, Diagnostic, OnFailure, Plan, ResourceDesired, Step, is_target_stack,
+};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consulted;
 use formwork_deploy::prepare::PreparedPlan;
@@ -266,5 +267,28 @@ impl FormaPlanner {
         let asked: Vec<&ResourceDesired> = asked.collect();
         let found = self.pipeline.consultant.ask_handlers_of(principal, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+}
+
+impl FormaPlanner {
+    /// Adds those hints to the error of a failed plan.
+    pub async fn with_stack_hints(
+        &self,
+        principal: &Principal,
+        input: &FormaPlanInput,
+        mut error: ControlError,
+    ) -> ControlError {
+        let declared = (input.desired.stacks.iter())
+            .filter(|stack| !is_target_stack(&stack.id))
+            .map(|stack| stack.key.name.to_string())
+            .collect();
+        let referred = (input.known.iter())
+            .filter(|(_, id)| !is_target_stack(id))
+            .map(|(key, _)| key.name.to_string())
+            .collect();
+        let labels = StackLabels { declared, referred };
+        // A hint only advises, so the plan's error is reported even if the stacks cannot be read.
+        _ = labels.suggest(&self.stacks, principal, &input.desired.project, &mut error.diagnostics).await;
+        error
     }
 }

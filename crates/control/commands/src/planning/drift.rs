@@ -1,7 +1,7 @@
 //! The error for drift that a request does not allow its plan to overwrite.
 
-use crate::rotate::Rotate;
 use super::forced::names_in_flags;
+use crate::rotate::Rotate;
 use formwork_core_model::group::inner_path;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, Plan, Row, RowRef, as_text, same};
 use formwork_deploy::assess::GuardContext;

@@ -6,11 +6,11 @@
 //! A call stays in the plan if only some of its objects are excluded, and its plugin leaves those out. The resources that depend
 //! on it are excluded, since any object may feed its outputs.
 
+use super::FormaPlanInput;
+use super::only::objects_named;
+use super::selection::{as_references, partial_plan, referred_by};
 use crate::apply::phases::ApplyPlanner;
 use crate::records::address::{Address, find, is_named};
-use super::only::objects_named;
-use super::FormaPlanInput;
-use super::selection::{as_references, partial_plan, referred_by};
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
     TARGET_TYPE, is_target_stack, target_stack,

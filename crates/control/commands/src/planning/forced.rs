@@ -1,9 +1,8 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
 
-use crate::records::address::{Address, find, is_named};
-use crate::state::objects::split;
-use super::only::as_in_terraform;
 use super::command::Command;
+use super::only::as_in_terraform;
+use crate::records::address::{Address, find, is_named, split};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Path, Plan, is_target_stack};
 use formwork_deploy::assess::overwrite::Overwrite;

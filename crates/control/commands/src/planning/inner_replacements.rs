@@ -2,9 +2,9 @@
 //!
 //! A row records only that it refers to the group. It is a dependent if one of the outputs that it uses leads to that object.
 
-use crate::formae::FormaStacks;
-use crate::records::from_rows::{Rows, expression, names};
 use super::FormaPlanInput;
+use crate::records::FormaStacks;
+use crate::records::from_rows::{Rows, expression, names};
 use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
 use formwork_deploy::authorise::each_ref;
 use formwork_planner::{refers_to_replaced, replaced_in_group};

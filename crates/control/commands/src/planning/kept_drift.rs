@@ -4,8 +4,7 @@
 //! One that gets a change all the same has been edited. It gets its observation back, and its drift stops the plan as usual,
 //! unless it is a call that can [leave out](super::kept_objects) its drifted objects.
 
-use crate::formae::FormaPlanner;
-use super::FormaPlanInput;
+use super::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
     Action, BoundRef, Diagnostic, ErrorCode, InputLeaf, InputPart, Json, Observation, Path, Plan, RefPath,

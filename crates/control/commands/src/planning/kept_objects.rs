@@ -3,9 +3,8 @@
 //! The program then leaves out their dependents too. If one of those has been edited, nothing is kept and the drift stops the
 //! plan.
 
-use crate::formae::FormaPlanner;
-use super::FormaPlanInput;
 use super::forced::by_names;
+use super::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };

@@ -1,13 +1,11 @@
 //! Warnings about resources that a request leaves in the state although its forma does not declare them.
 
-use crate::apply::ApplyForma;
-use crate::formae::FormaStacks;
-use crate::records::stacks::NamedStack;
+use crate::records::FormaStacks;
 use crate::records::stacks::origin::Origin;
-use super::stack_labels;
+use crate::records::stacks::stack_labels;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
-use formwork_core_model::{Diagnostic, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, RowId};
 use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -38,65 +36,6 @@ pub(crate) struct LeftoverFinder {
 impl LeftoverFinder {
     pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
         Self { stacks: stacks.clone(), reader: services.reader.clone() }
-    }
-
-    /// A warning for each stack that a forma declares without resources and that keeps some.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` if it is one of the `doubtful` ones, which the forma may be meant to empty.
-    pub(crate) async fn emptied_stacks(
-        &self,
-        request: &ApplyForma,
-        known: &[NamedStack],
-        doubtful: &[StackId],
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let forma = &request.forma;
-        let mut warnings = Vec::new();
-        if request.mode != Mode::Reconcile {
-            return Ok(warnings);
-        }
-        for stack in &forma.stacks {
-            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
-            let Some(known) = known.iter().find(|candidate| is_empty && candidate.label == *stack.label)
-            else {
-                continue;
-            };
-            let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
-            if count == 0 {
-                continue;
-            }
-            if doubtful.contains(&known.id) {
-                return Err(crate::apply::emptying::in_doubt(request, stack));
-            }
-            let label = &stack.label;
-            let message = format!(
-                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {}",
-                resources(count)
-            );
-            let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, stack.path.clone(), message)
-                .refined(ErrorCode::EmptyStack);
-            let command = destroy_command(label, request.project_id.as_ref());
-            let hint = format!("to delete the stack's resources, run `{command}`");
-            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
-        }
-        Ok(warnings)
-    }
-
-    /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
-    pub(crate) async fn left_by_apply(
-        &self,
-        principal: &Principal,
-        request: &ApplyForma,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        if request.mode == Mode::Patch {
-            return Ok(Vec::new());
-        }
-        let project_id = request.project_id.as_ref();
-        let origin = &request.origin();
-        let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
-        self.undeclared_by_files(principal, run, plan).await
     }
 
     /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
@@ -134,7 +73,7 @@ impl LeftoverFinder {
 
     /// [`undeclared_stacks`](Self::undeclared_stacks) for each file of a forma. A stack that has moved from one of them
     /// to another is not left behind.
-    async fn undeclared_by_files(
+    pub(crate) async fn undeclared_by_files(
         &self,
         principal: &Principal,
         run: FormaRun<'_>,
@@ -241,7 +180,7 @@ fn warning(code: ErrorCode, forma: &Forma, stack: Option<&Stack>, message: Strin
 }
 
 /// The live rows that a plan has no step for, apart from retained generators, which no destroy deletes.
-fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
+pub(crate) fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
     let planned = plan.steps.iter().filter_map(|step| step.row.existing());
     let planned: BTreeSet<&RowId> = planned.collect();
     rows.iter()
@@ -250,7 +189,7 @@ fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
 }
 
 /// A count with its noun, such as "2 resources".
-fn resources(count: usize) -> String {
+pub(crate) fn resources(count: usize) -> String {
     format!("{count} resource{}", if count == 1 { "" } else { "s" })
 }
 

@@ -1,17 +1,19 @@
 //! Loads the rows that a plan needs, and reads their objects.
 
-use crate::formae::FormaPlanner;
-use crate::records::reaped::ReapedTargets;
 use super::common::ObjectReader;
 use super::selection::referred_by;
-use super::{FormaPlanInput, referred};
+use super::{FormaPlanInput, FormaPlanner, referred};
+use crate::records::reaped::ReapedTargets;
+use crate::records::stacks::stack_labels;
 use formwork_core_model::{
-    DeletionPolicy, Desired, Label, Mode, Ownership, Row, RowId, StackId, is_target_stack,
+    DeletionPolicy, Desired, Label, Mode, Ownership, ProjectId, Row, RowId, StackId, is_target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::{Clearance, Effects, Purpose};
 use formwork_deploy::observe::relocation::RelocationReads;
 use formwork_engine::progress;
 use formwork_engine::progress::Phase;
+use formwork_forma_model::{Forma, stack_id};
+use formwork_identity::Principal;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -151,4 +153,35 @@ fn unpatched_rows(desired: &Desired, rows: &[Row]) -> BTreeSet<RowId> {
 fn declares_target(desired: &Desired, target: &Row) -> bool {
     let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
     stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
+}
+
+impl FormaPlanner {
+    /// Authorises a forma's stacks and outputs. Planning adds the rest.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub fn authorise<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: &'a ProjectId,
+        purpose: Purpose,
+        forma: &'a Forma,
+    ) -> BoxFuture<'a, Result<Clearance, ControlError>> {
+        Box::pin(async move {
+            let mut stacks = stack_labels(forma);
+            stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
+            let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
+            let clearance = self
+                .pipeline
+                .authoriser
+                .authorise(principal, project, purpose, Effects::on_stacks(stacks))
+                .await?;
+            self.pipeline.versions.adopt_to_apply(ids).await?;
+            let outputs: Vec<_> =
+                forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
+            clearance.authorise_outputs(&outputs).await?;
+            super::lookups::checks::cover(&clearance, forma).await?;
+            Ok(clearance)
+        })
+    }
 }

@@ -1,8 +1,7 @@
 //! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS` in an apply. The group's plugin plans them.
 
-use crate::records::address::{Address, is_named};
-use crate::state::objects::split;
 use super::only::OnlySelection;
+use crate::records::address::{Address, is_named, split};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
 use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
 use formwork_deploy::shared::request::decisions::Decisions;
@@ -67,11 +66,7 @@ pub(crate) fn requested(
 ///
 /// # Errors
 /// As [`in_call`].
-pub(crate) fn apply(
-    forma: &Forma,
-    decisions: &Decisions,
-    desired: &mut Desired,
-) -> Result<(), ControlError> {
+pub(crate) fn apply(forma: &Forma, decisions: &Decisions, desired: &mut Desired) -> Result<(), ControlError> {
     for (at, requested) in requested(forma, decisions)? {
         let mut resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
         if let Some(resource) = resources.find(|resource| resource.path == forma.resources[at].path) {

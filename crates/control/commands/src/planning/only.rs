@@ -1,7 +1,7 @@
 //! Reads the names of `--only`: a resource, all instances of a repeated one, or objects of a call.
 
-use crate::records::address::{Address, find, is_named};
 use super::object_requests::{address, in_call};
+use crate::records::address::{Address, find, is_named};
 use formwork_core_model::TypeAbilities;
 use formwork_core_model::group::is_group;
 use formwork_forma_model::Forma;

@@ -1,7 +1,6 @@
 //! Leaves the resources out of a policy's plan that only a user can return to their declarations.
 
-use crate::formae::FormaPlanner;
-use super::FormaPlanInput;
+use super::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{Desired, Diagnostic, ErrorCode, RowId};
 use formwork_deploy::authorise::Clearance;
 use formwork_planner::PlanOutput;

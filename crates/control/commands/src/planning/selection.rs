@@ -1,8 +1,8 @@
 //! `--only` and `--replace`: selecting individual resources of a forma.
 
-use crate::records::address::{Address, find};
 use super::object_requests;
 use super::only::OnlySelection;
+use crate::records::address::{Address, find};
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref, RefTarget, StackId,
     TypeName,
@@ -75,10 +75,7 @@ pub(crate) fn as_references(dependencies: impl Iterator<Item = RefTarget>) -> Ex
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for a name that does not match exactly one resource.
-pub(crate) fn narrowed(
-    forma: &Forma,
-    decisions: &Decisions,
-) -> Result<Option<Forma>, ControlError> {
+pub(crate) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Forma>, ControlError> {
     if forma.selection.only.is_empty() {
         return Ok(None);
     }

@@ -3,8 +3,8 @@
 //! Stacks share targets by label. If dev gave its own directory or user to a target of that label, prod's next destroy
 //! would use those.
 
-use crate::records::stacks::{StackRecord, records_among};
 use crate::records::stacks::origin::Origin;
+use crate::records::stacks::{StackRecord, records_among};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step, is_target_stack,
@@ -56,10 +56,7 @@ impl Origin {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` without that flag.
-    pub(crate) fn check_shared(
-        &self,
-        found: Vec<Diagnostic>,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
+    pub(crate) fn check_shared(&self, found: Vec<Diagnostic>) -> Result<Vec<Diagnostic>, ControlError> {
         if self.may_take_over() || found.is_empty() {
             return Ok(found);
         }

@@ -5,10 +5,10 @@
 
 use crate::records::address::Address;
 use crate::records::from_rows::by_id;
-use crate::records::stacks::StackDoc;
+use crate::records::stacks::{StackDoc, UndoMarks};
 use formwork_core_model::reserved::{REPLACED, UNDO};
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Generation, Json, Object, Observation, Path, Plan, Row, RowId, Step,
+    Action, Diagnostic, ErrorCode, Json, Object, Observation, Path, Plan, Row, RowId, Step,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::{key_of, stack_name};
@@ -17,11 +17,8 @@ use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{Reader, Record as _};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// The marked rows of a stack. A mark holds until the row's next write, which changes its generation.
-pub(crate) type UndoMarks = BTreeMap<RowId, Generation>;
 
 /// Whether an object's plugin can put back what its writes have replaced.
 pub(crate) fn can_put_back(object: &Object) -> bool {

@@ -140,10 +140,7 @@ pub(crate) fn mark(desired: &mut Desired, replacements: &TargetReplacements) {
 }
 
 /// Drops the targets that turned out to change only their address.
-pub(crate) fn still_replaced(
-    mut replacements: TargetReplacements,
-    desired: &Desired,
-) -> TargetReplacements {
+pub(crate) fn still_replaced(mut replacements: TargetReplacements, desired: &Desired) -> TargetReplacements {
     let targets = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id));
     for target in
         targets.flat_map(|stack| &stack.resources).filter(|resource| resource.handling.fixed.is_empty())

@@ -1,97 +1,22 @@
 //! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
 //! and by asking the plugins.
 
-use crate::formae::Formae;
-use formwork_access::authorise;
 use formwork_core_model::group::{is_module_call, may_borrow_target};
 use formwork_core_model::{
-    Catalog, CheckContext, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, LookupRule, Mode,
-    OnFailure, ProjectId, ResourceDesired, Row, TypeRules, is_target_stack, target_stack,
+    Catalog, CheckContext, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, LookupRule,
+    ResourceDesired, Row, TypeRules, is_target_stack,
 };
-use formwork_deploy::authorise::Purpose;
-use formwork_deploy::consult::root_validation::RootValidation;
-use formwork_forma_model::{DesireRequest, Forma, Schemas, desired};
-use formwork_identity::Principal;
+use formwork_forma_model::{Forma, Schemas};
 use formwork_services::error::ControlError;
-use formwork_services::host::is_limited;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::target_config::{TargetConfig, misconfigured};
-use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-impl Formae {
-    /// Checks a forma against the schemas and rules of its types, without planning it. Terraform providers are started
-    /// only `with_providers`, for their own validation.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub fn check<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: Option<&'a ProjectId>,
-        forma: &'a Arc<Forma>,
-        with_providers: bool,
-    ) -> BoxFuture<'a, Result<(), ControlError>> {
-        Box::pin(async move {
-            let project = authorise::project_of(principal, project)?;
-            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
-            check_no_repetition(forma)?;
-            let targets = self.reader.rows(&target_stack(&project)).await?;
-            let request = DesireRequest {
-                project: &project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
-            };
-            let desired = desired(forma, &request);
-            clearance.authorise_declared(&desired, &targets).await?;
-            self.validator.check_api_versions(forma, &targets).await?;
-            self.validator.check_valid(forma, &desired, &targets)?;
-            if !with_providers {
-                return Ok(());
-            }
-            let found = self.pipeline.consultant.ask_providers(&clearance, &desired).await?;
-            if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
-        })
-    }
-
-    /// Runs `tofu validate` on the Terraform roots of a forma, and checks nothing else. A [limited](is_limited) caller may not
-    /// start their providers.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub fn validate_roots<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: &'a ProjectId,
-        forma: &'a Forma,
-    ) -> BoxFuture<'a, Result<RootValidation, ControlError>> {
-        Box::pin(async move {
-            if is_limited(principal) {
-                let message = "Only an admin can validate a root on a server. Run `formwork validate`, which does that locally.";
-                return Err(ControlError::new(ErrorCode::Forbidden, message));
-            }
-            let request = DesireRequest {
-                project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
-            };
-            let result = self.pipeline.consultant.validate_roots(&desired(forma, &request)).await;
-            if result.found.has_errors() {
-                Err(ControlError::invalid_template(&result.found))
-            } else {
-                Ok(result)
-            }
-        })
-    }
-}
-
 /// Checks a forma against schemas. It reads no state and no object.
 pub(crate) struct FormaValidator {
-    catalog: Arc<TypeCatalog>,
+    pub(crate) catalog: Arc<TypeCatalog>,
     pub(super) schemas: Option<Arc<dyn Schemas>>,
 }
 

@@ -148,6 +148,30 @@ pub(crate) fn destination<'a>(
     Ok(Address { stack, label, ..source })
 }
 
+/// Reads a name as `CALL/ADDRESS`. Returns the index of the call among `groups`, and the address; `None` if the name begins
+/// with none of them.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if several have that name, or if no address follows it.
+pub(crate) fn split(
+    name: &str,
+    groups: &[Address<'_>],
+    among: &str,
+) -> Result<Option<(usize, ObjectAddress)>, ControlError> {
+    if let Some((call, address)) = ObjectAddress::splits(name).find(|(call, _)| is_named(call, groups)) {
+        return Ok(Some((find(call, groups, among)?, address)));
+    }
+    // Explain a name that begins with a call and goes on with a malformed address.
+    let mut halves = name.match_indices('/').map(|(at, _)| (&name[..at], &name[at + 1..]));
+    match halves.rfind(|(call, rest)| rest.contains(['.', '[']) && is_named(call, groups)) {
+        Some((call, rest)) => Err(ControlError::validation(format!(
+            "`{rest}` is not the address of an object in `{call}`. Write `TYPE.NAME`, `TYPE.NAME[0]` or \
+             `module.NAME.TYPE.NAME[\"KEY\"]`, in single quotes for a shell."
+        ))),
+        None => Ok(None),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,13 +1,11 @@
 //! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
 //! stack policies.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::stack_labels;
-use super::stacks::StackDoc;
+use super::FormaStacks;
 use super::stacks::guests::version_for_guests;
 use super::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
 use super::stacks::settings::SettingChange;
-use super::stacks::stacks_with;
+use super::stacks::{StackDoc, stacks_with};
 use formwork_access::actors::{EXPIRER, RECONCILER};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose, TargetOwner};
@@ -16,7 +14,6 @@ use formwork_forma_model::{Forma, PolicyView, is_forma_stack, stack_id};
 use formwork_identity::{IdentityError, Principal, Role};
 use formwork_services::error::ControlError;
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Record as _, StackFacet, encode_over};
-use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -53,37 +50,6 @@ impl PolicyEdits {
     /// The edits of a destroy that deletes these named policies.
     pub(crate) fn deleting(policies: &[SettingChange]) -> Self {
         Self { named: policies.iter().map(|change| (change.name.clone(), None)).collect(), ..Self::default() }
-    }
-}
-
-impl FormaPlanner {
-    /// Authorises a forma's stacks and outputs. Planning adds the rest.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`.
-    pub fn authorise<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: &'a ProjectId,
-        purpose: Purpose,
-        forma: &'a Forma,
-    ) -> BoxFuture<'a, Result<Clearance, ControlError>> {
-        Box::pin(async move {
-            let mut stacks = stack_labels(forma);
-            stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
-            let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
-            let clearance = self
-                .pipeline
-                .authoriser
-                .authorise(principal, project, purpose, Effects::on_stacks(stacks))
-                .await?;
-            self.pipeline.versions.adopt_to_apply(ids).await?;
-            let outputs: Vec<_> =
-                forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
-            clearance.authorise_outputs(&outputs).await?;
-            super::lookups::cover(&clearance, forma).await?;
-            Ok(clearance)
-        })
     }
 }
 

@@ -5,7 +5,7 @@
 //!
 //! A rebuilt declaration *follows* its row. `known` is a cache of the rows that were read for it.
 
-use crate::formae::FormaStacks;
+use super::FormaStacks;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, Subject, TargetRev, Visibility,

@@ -1,9 +1,8 @@
 //! Suggests a stack for a reference to one that is misspelt. The planner cannot: it sees only the stacks that a forma
 //! names.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::FormaPlanInput;
-use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest, is_target_stack};
+use super::FormaStacks;
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -49,28 +48,5 @@ impl StackLabels {
             }
         }
         Ok(())
-    }
-}
-
-impl FormaPlanner {
-    /// Adds those hints to the error of a failed plan.
-    pub async fn with_stack_hints(
-        &self,
-        principal: &Principal,
-        input: &FormaPlanInput,
-        mut error: ControlError,
-    ) -> ControlError {
-        let declared = (input.desired.stacks.iter())
-            .filter(|stack| !is_target_stack(&stack.id))
-            .map(|stack| stack.key.name.to_string())
-            .collect();
-        let referred = (input.known.iter())
-            .filter(|(_, id)| !is_target_stack(id))
-            .map(|(key, _)| key.name.to_string())
-            .collect();
-        let labels = StackLabels { declared, referred };
-        // A hint only advises, so the plan's error is reported even if the stacks cannot be read.
-        _ = labels.suggest(&self.stacks, principal, &input.desired.project, &mut error.diagnostics).await;
-        error
     }
 }

@@ -1,7 +1,7 @@
 //! Reaped targets: those that were unreachable for so long that Formwork stopped managing their resources. Their rows
 //! stay in the state and are skipped until a forma declares the target again.
 
-use crate::formae::FormaStacks;
+use super::FormaStacks;
 use formwork_core_model::{ErrorCode, ProjectId, Row, TargetName, target_stack};
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_services::error::ControlError;

@@ -1,6 +1,6 @@
 //! The records of unmanaged objects that discovery found.
 
-use crate::formae::FormaStacks;
+use super::FormaStacks;
 use formwork_core_model::{
     ContentHint, NativeId, PluginHints, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName,
     sha256_hex, target_stack,

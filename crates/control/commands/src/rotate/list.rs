@@ -1,9 +1,9 @@
 //! Lists generators with their rotations, their users, and the obstacles that a rotation would meet now.
 
+use super::Rotate;
 use crate::formae::Formae;
 use crate::planning::generators::obstacles::Obstacle;
 use crate::records::stacks::StackRecord;
-use super::Rotate;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, PLAN, stack_request};
 use formwork_core_model::generator::{generation, is_generator};

@@ -3,13 +3,12 @@
 pub mod list;
 mod lost_users;
 
-use crate::apply::AppliedForma;
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
 use crate::planning::command::Command;
 use crate::records::address::{Address, find};
-use crate::start::show_or_start;
+use crate::start::{AppliedForma, show_or_start};
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Desired, OnFailure, OperationKind, ProjectId, Row};

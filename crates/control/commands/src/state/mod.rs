@@ -1,21 +1,18 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 //!
-//! The submodules address, move and compare rows, rebuild declarations from them, and keep the records of unmanaged
-//! objects and reaped targets.
+//! The submodules move and compare rows, show outputs, and do the same for the single objects of a group.
 
 pub mod divergences;
 pub mod objects;
-pub mod readable_outputs;
+pub mod outputs;
 pub mod state_move;
 
-use crate::apply::AppliedForma;
 use crate::formae::State;
-use crate::records::address::{Address, find, self};
-use crate::records::stacks::{NamedStack, StackRecord, listable};
+use crate::records::address::{Address, find};
 use crate::records::stacks::origin::Origin;
 use crate::records::stacks::settings::planned_stack;
-use objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
-use super::start::show_or_start;
+use crate::records::stacks::{NamedStack, StackRecord, listable};
+use crate::start::{AppliedForma, show_or_start};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{
@@ -32,6 +29,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
+use objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,14 +3,13 @@
 //! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
 //! Outputs refer to resources by name and are rewritten.
 
-use crate::apply::AppliedForma;
+use super::{ListedRow, address};
 use crate::formae::State;
 use crate::records::address::{Address, destination};
-use crate::records::stacks::{NamedStack, RecordChanges, StackDoc};
 use crate::records::stacks::origin::Origin;
-use crate::records::stacks::settings::{SettingChange, self};
-use crate::start::show_or_start;
-use super::{ListedRow, address};
+use crate::records::stacks::settings::{self, SettingChange};
+use crate::records::stacks::{NamedStack, RecordChanges, StackDoc};
+use crate::start::{AppliedForma, show_or_start};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, stack_request};
 use formwork_core_model::{

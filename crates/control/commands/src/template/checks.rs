@@ -1,8 +1,8 @@
 //! The checks of a formation's plan that need its record or its project.
 
-use crate::records::formations::{FormationRecord, TYPE};
 use super::Formations;
 use super::deploy::name_conflict;
+use crate::records::formations::{FormationRecord, TYPE};
 use async_trait::async_trait;
 use formwork_core_model::ErrorCode;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};

@@ -1,9 +1,9 @@
 //! Chooses the template and the parameters that a request deploys.
 
-use crate::records::formations::{FormationRecord, FormationStatus, open_template};
 use super::Formations;
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
+use crate::records::formations::{FormationRecord, FormationStatus, open_template};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_formation::Supplied;
 use formwork_services::error::ControlError;
@@ -13,7 +13,7 @@ use formwork_services::request::input::{Parameters, TemplateInput, supplied};
 pub(super) struct TemplateRequest<'a> {
     pub(crate) template: Option<TemplateInput>,
     pub(super) revision: Option<u64>,
-    pub(super) parameters: Option<&'a Parameters>,
+    pub(crate) parameters: Option<&'a Parameters>,
 }
 
 /// A checked template with its parameters.

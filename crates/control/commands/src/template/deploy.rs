@@ -1,11 +1,11 @@
 //! Deploys: create and update.
 
-use crate::records::formations::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
-use super::owner::claim;
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
+use super::owner::claim;
 use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
 use super::{Formations, ObservePolicy};
+use crate::records::formations::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{

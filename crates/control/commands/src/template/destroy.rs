@@ -1,16 +1,23 @@
 //! Destroying a formation. It works from the rows and does not need the template.
 
-use crate::planning::PlannedForma;
+use super::Formations;
+use super::checks::DeleteChecks;
+use super::deploy::Deploy;
+use super::owner::{check_deletes, claim};
 use crate::operations::name_failures;
 use crate::planning::common::{plan_deletion, request_from_rows};
 use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use formwork_core_model::{Action, Catalog as _, Desired, Diagnostics, ErrorCode, Json, Matching, NativeId, OperationId, OperationKind, Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName};
+use crate::start::PlannedForma;
+use formwork_core_model::{
+    Action, Catalog as _, Desired, Diagnostics, ErrorCode, Json, Matching, NativeId, OperationId,
+    OperationKind, Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName,
+};
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_engine::progress::{Phase, self};
+use formwork_engine::progress::{self, Phase};
 use formwork_identity::Principal;
 use formwork_plugin::{CallContext, ResourcePlugin as _};
 use formwork_services::error::ControlError;
@@ -19,10 +26,6 @@ use formwork_services::records::ids;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use super::Formations;
-use super::checks::DeleteChecks;
-use super::deploy::Deploy;
-use super::owner::{check_deletes, claim};
 
 /// The timeout of the check for delete blockers.
 const PREFLIGHT_MILLIS: u64 = 30_000;

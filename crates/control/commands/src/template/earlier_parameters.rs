@@ -1,10 +1,10 @@
 //! The parameter values of earlier deploys. A return to a revision reuses them, and any other deploy warns if a default
 //! replaces one.
 
-use crate::records::formations::FormationRecord;
 use super::Formations;
 use super::history::{RecordedParameter, kept};
-use super::notes::NO_ECHO;
+use crate::records::formations::FormationRecord;
+use crate::records::formations::notes::NO_ECHO;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use formwork_formation::{Supplied, Template};
 use formwork_services::error::ControlError;

@@ -2,11 +2,11 @@
 //! kept. Each is written in the transaction that ends its deploy, so neither exists without the
 //! other.
 
-use crate::records::formations::{FormationDoc, FormationRecord, open_template};
-use super::notes::NO_ECHO;
 use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
 use super::{FormationRecords, FormationViews};
+use crate::records::formations::notes::NO_ECHO;
+use crate::records::formations::{FormationDoc, FormationRecord, open_template};
 use formwork_access::authorise;
 use formwork_core_model::{ActorId, ErrorCode, Json, OperationId, ProjectId, Sealed, StackId, Timestamp};
 use formwork_deploy::shared::secrets::later_secrets::{Moment, SecretHistory};

@@ -2,12 +2,12 @@
 //!
 //! A *consultation* holds the reads and the answers of providers for one plan.
 
-use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
-use crate::records::formations::FormationRecord;
 use super::dropped_properties::{EarlierDeclarations, KeptSecrets, keep_write_only, mark_for_removal};
 use super::plan::{FormationPlanInput, ObservePolicy, PLACEHOLDER_ID, TemplateSource};
 use super::prepare::CheckedTemplate;
 use super::{Templates, kept_properties};
+use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
+use crate::records::formations::FormationRecord;
 use formwork_core_model::{
     Desired, Diagnostic, InstanceKey, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row,
     RowId, Severity, StackKey,
@@ -244,7 +244,7 @@ impl TemplatePlanner {
         self.pipeline.preparer.report_unread(&mut consultation, &mut prepared).await?;
         self.pipeline.consultant.keep_reads(plan_input.clearance, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
-        prepared.notes = super::notes::notes(
+        prepared.notes = crate::records::formations::notes::notes(
             &checked.template,
             plan_input.supplied,
             &desired,

@@ -1,8 +1,13 @@
 //! Plans a deploy without changing anything.
 
-use crate::planning::PlannedForma;
+use super::Formations;
+use super::checks::DeployChecks;
+use super::choice::{ChosenTemplate, TemplateRequest};
+use super::owner::claim;
+use super::saved::SavePlan;
 use crate::records::formations::FormationRecord;
-use formwork_access::authorise::{AccessRequest, self};
+use crate::start::PlannedForma;
+use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{ErrorCode, OnFailure, Plan, ProjectId, StackId, StackKey};
 use formwork_deploy::assess::AssessRequest;
@@ -17,11 +22,6 @@ use formwork_services::error::ControlError;
 use formwork_services::request::input::{Parameters, TemplateInput};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
-use super::Formations;
-use super::checks::DeployChecks;
-use super::choice::{ChosenTemplate, TemplateRequest};
-use super::owner::claim;
-use super::saved::SavePlan;
 
 /// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
 /// substituted only when the plan is applied.
@@ -110,7 +110,7 @@ pub(crate) struct FormationPlanInput<'a> {
 }
 
 impl FormationPlanInput<'_> {
-    pub(super) fn origin(&self) -> TemplateOrigin {
+    pub(crate) fn origin(&self) -> TemplateOrigin {
         TemplateOrigin {
             is_stored: self.template_source == TemplateSource::Stored,
             revision: self.template_source.revision(),

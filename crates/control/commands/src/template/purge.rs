@@ -2,8 +2,8 @@
 //! that rule, or the marking of the attribute as a credential. Such outputs are never shown; this module deletes them
 //! from the store.
 
-use crate::records::formations::{FormationDoc, FormationRecord};
 use super::Formations;
+use crate::records::formations::{FormationDoc, FormationRecord};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, StackId};

@@ -7,12 +7,12 @@
 //!
 //! A *return* deploys a revision again.
 
-use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use crate::records::formations::declared_properties::DeclaredProperties;
 use super::Formations;
 use super::history::kept;
 use super::kept_properties::rules_if_keeping;
 use super::prepare::CheckedTemplate;
+use crate::records::formations::declared_properties::DeclaredProperties;
+use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Guard, Json, Label, Path, PropertySchema, Row, RowId, Step,
 };

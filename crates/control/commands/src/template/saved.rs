@@ -1,11 +1,13 @@
 //! Saved plans, which are shown without their source and applied by their hash.
 
-use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template};
-use super::owner::check_planned_for;
 use super::checks::DeployChecks;
 use super::deploy::Deploy;
+use super::owner::check_planned_for;
 use super::plan::{PLACEHOLDER_ID, rebind};
 use super::{Formations, ObservePolicy};
+use crate::records::formations::{
+    FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
+};
 use formwork_access::authorise::{self, Permit};
 use formwork_core_model::reserved::OBSERVED_SLOT;
 use formwork_core_model::{

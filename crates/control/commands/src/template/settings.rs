@@ -1,8 +1,8 @@
 //! The changes of a formation that have no step: those of its outputs, metadata and parameters, and its own deletion.
 
 use super::Formations;
-use super::notes::NO_ECHO;
 use super::plan::FormationPlanInput;
+use crate::records::formations::notes::NO_ECHO;
 use crate::records::stacks::settings::SettingChange;
 use formwork_access::authorise;
 use formwork_core_model::Json;

@@ -1,10 +1,10 @@
 //! A template's targets: checks their configuration, finds those that it replaces, and checks that their resources can
 //! follow.
 
-use crate::planning::common::ObjectReader;
 use super::Templates;
 use super::phases::TemplatePlanner;
 use super::plan::{FormationPlanInput, ObservePolicy};
+use crate::planning::common::ObjectReader;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostics, Observation, Plan, ResourceDesired, Row, RowId,

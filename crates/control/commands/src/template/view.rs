@@ -1,11 +1,11 @@
 //! Views of formations, with credentials masked.
 
-use crate::records::selection;
-use crate::records::formations::{FormationRecord, FormationStatus, TYPE, live_link};
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
 use super::{Deploy, FormationRecords, FormationViews};
 use crate::operations::{OperationView, operation_view};
+use crate::records::formations::{FormationRecord, FormationStatus, TYPE, live_link};
+use crate::records::selection;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{

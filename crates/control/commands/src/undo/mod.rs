@@ -4,12 +4,12 @@
 //! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
 //! it is *adjusted* to send the values themselves, while the state records it as it was.
 
-pub(super) mod added;
-pub(super) mod drift;
+mod added;
+mod drift;
 mod references;
 pub mod restore;
 pub mod rollback;
-pub(super) mod shared_secrets;
+mod shared_secrets;
 
 pub(crate) use references::{Pinning, pin_references};
 

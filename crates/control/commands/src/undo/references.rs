@@ -1,9 +1,8 @@
 //! *Pins* the references of earlier declarations that lead to other values by now: they send the values that they had.
 
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
-use crate::records::from_rows::by_id;
 use super::{Adjustments, key_in, referred_in, source_row};
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::from_rows::by_id;
 use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,

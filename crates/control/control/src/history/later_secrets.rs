@@ -1,8 +1,8 @@
 //! Masks the values in an operation's history that have become secret since.
 
 use super::History;
-use formwork_commands::planning::PlannedForma;
 use formwork_commands::records::stacks::secret_outputs::secret_output_names;
+use formwork_commands::start::PlannedForma;
 use formwork_core_model::{OperationRecord, Path, StackId, is_target_stack, mask};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment};

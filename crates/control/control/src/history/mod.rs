@@ -13,10 +13,10 @@ pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
 use formwork_access::operations::may_see_values;
-use formwork_commands::formae::FormaStacks;
-use formwork_commands::planning::PlannedForma;
-use formwork_commands::template::FormationRecords;
 use formwork_commands::operations::Operations;
+use formwork_commands::records::FormaStacks;
+use formwork_commands::start::PlannedForma;
+use formwork_commands::template::FormationRecords;
 use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
 use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::pipeline::Pipeline;

@@ -3,9 +3,11 @@
 use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::{StackRef, WatchedStacks};
+use formwork_commands::formae::Formae;
+use formwork_commands::planning::FormaPlanner;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::reaped::ReapedTargets;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
-use formwork_commands::formae::{FormaPlanner, FormaStacks, Formae};
 use formwork_commands::template::FormationRecords;
 use formwork_core_model::{
     Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,

@@ -4,8 +4,7 @@
 
 use formwork_access::authorise;
 use formwork_access::projects::ProjectRecords;
-use formwork_commands::formae::FormaPlanner;
-use formwork_commands::planning::{FormaPlanInput, referred};
+use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
 use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
     Row, RowRef, Step, StepId, is_target_stack, target_stack,

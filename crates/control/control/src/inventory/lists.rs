@@ -292,7 +292,8 @@ impl Inventory {
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(principal, project).await?;
         unlisted.extend(
-            formwork_commands::records::selection::targets_of_others(&*self.reader, principal, project).await?,
+            formwork_commands::records::selection::targets_of_others(&*self.reader, principal, project)
+                .await?,
         );
         Ok(unlisted)
     }

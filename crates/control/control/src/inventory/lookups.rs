@@ -3,10 +3,13 @@
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_commands::planning::lookups::{DataLookups, LookUp, OutputLookups, WantedOutputs, failed, too_early};
-use formwork_commands::records::stacks::root_states::ImportedRoots;
-use formwork_commands::formae::{FormaPlanner, FormaStacks};
+use formwork_commands::planning::FormaPlanner;
+use formwork_commands::planning::lookups::{
+    DataLookups, LookUp, OutputLookups, WantedOutputs, failed, too_early,
+};
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::formations::FormationStatus;
+use formwork_commands::records::stacks::root_states::ImportedRoots;
 use formwork_commands::template::FormationViews;
 use formwork_core_model::ProjectId;
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};

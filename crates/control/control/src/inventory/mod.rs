@@ -20,7 +20,7 @@ pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
 use formwork_background::health::HealthMonitor;
-use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::template::FormationViews;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_services::services::Services;

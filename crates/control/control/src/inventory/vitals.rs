@@ -4,7 +4,7 @@ use formwork_access::actors::system_principal;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::ProjectRecords;
 use formwork_background::watched_stacks::WatchedStacks;
-use formwork_commands::formae::FormaStacks;
+use formwork_commands::records::FormaStacks;
 use formwork_core_model::{ProjectId, Row};
 use formwork_engine::{Clock, WaitsFor};
 use formwork_iam::Srn;

@@ -210,8 +210,10 @@ impl Projects {
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // Every create checks in its own transaction that the project exists, so none can slip in
                 // between this check and the delete.
-                for type_name in
-                    types.iter().map(String::as_str).chain(["formation", formwork_commands::records::stacks::STACK])
+                for type_name in types
+                    .iter()
+                    .map(String::as_str)
+                    .chain(["formation", formwork_commands::records::stacks::STACK])
                 {
                     check_has_none(tx, &project, type_name)?;
                 }

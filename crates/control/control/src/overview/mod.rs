@@ -10,9 +10,9 @@ pub use stacks::{StackFilter, StackStatus, StackSummary};
 
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
-use formwork_commands::formae::FormaStacks;
-use formwork_commands::records::formations::live_names;
 use formwork_commands::operations::Operations;
+use formwork_commands::records::FormaStacks;
+use formwork_commands::records::formations::live_names;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::pipeline::Pipeline;

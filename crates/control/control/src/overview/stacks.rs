@@ -4,10 +4,10 @@
 use super::{Overview, VisibleStack};
 use formwork_access::authorise;
 use formwork_access::operations::follows;
+use formwork_commands::operations::{CommandState, CommandView};
+use formwork_commands::records::formations::{FormationRecord, live_formations};
 use formwork_commands::records::stacks::{StackDoc, StackRecord, expiry};
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
-use formwork_commands::records::formations::{FormationRecord, live_formations};
-use formwork_commands::operations::{CommandState, CommandView};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;

@@ -1,10 +1,8 @@
 //! Finds the rotations that are due or unfinished, and adds them to the input of a plan.
 
-use crate::apply::pending_rotations::{PendingRotation, PendingWork, RotationChoice};
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
 use super::holders::publishes;
 use super::resources;
+use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
@@ -154,5 +152,37 @@ impl RotationFinder {
             }
         }
         Ok(pending)
+    }
+}
+
+/// The work of one generator's schedule.
+#[derive(Clone, Debug)]
+pub(crate) struct PendingRotation {
+    pub(crate) generator: RowId,
+    /// `STACK/LABEL`, as the generator is declared.
+    pub(crate) address: String,
+    pub(crate) work: PendingWork,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum PendingWork {
+    /// A draw, which is due since this time.
+    Draw(String),
+    /// The updates of these rows, which have an older value.
+    Finish(BTreeSet<RowId>),
+}
+
+/// The pending rotations in one planning of a forma.
+#[derive(Default)]
+pub(crate) struct RotationChoice {
+    /// The generators whose rotations are planned.
+    pub(crate) accepted: BTreeSet<RowId>,
+    /// The others that planning has found.
+    pub(crate) left_out: Vec<PendingRotation>,
+}
+
+impl RotationChoice {
+    pub(crate) fn of(accepted: BTreeSet<RowId>) -> Self {
+        Self { accepted, left_out: Vec::new() }
     }
 }

@@ -2,10 +2,9 @@
 //!
 //! They are the generator's *followers*. One is *behind* if it has an older value.
 
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
 use super::readers::{has_earlier_value, readers_of, waiting_groups};
 use super::{RotationFinder, key_of_resource, key_of_row, referent};
+use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
     Action, Catalog as _, Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same,

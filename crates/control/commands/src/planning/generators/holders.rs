@@ -1,9 +1,9 @@
 //! Finds the *holders*: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
 //! It updates them last, like the other objects that only store a secret for clients.
 
-use crate::planning::FormaPlanInput;
 use super::key_of_resource;
 use super::rotating::generated;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::group::type_in;
 use formwork_core_model::{Catalog as _, ImmutableRule, LookupRule, Metadata, ReplaceOrder, TypeName};
 use formwork_forma_model::Annotations;

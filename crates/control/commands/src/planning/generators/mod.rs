@@ -2,7 +2,7 @@
 //!
 //! A *rotation* is a draw together with the updates of all resources that use the value.
 
-mod due;
+pub(crate) mod due;
 mod followers;
 mod holders;
 mod keepers;
@@ -23,9 +23,8 @@ pub(crate) use readers::check_readers_follow;
 pub(crate) use replacements::lost_objects;
 pub(crate) use texts::TextReader;
 
-use crate::apply::pending_rotations::{PendingRotation, PendingWork};
-use crate::formae::FormaPlanner;
-use super::FormaPlanInput;
+use super::{FormaPlanInput, FormaPlanner};
+use due::{PendingRotation, PendingWork};
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,

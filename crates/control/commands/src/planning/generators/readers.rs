@@ -3,10 +3,9 @@
 //! A rotation reads them again after the resources that they depend on. It cannot tell when to read one that depends on no user of
 //! the value, so it is refused.
 
-use crate::formae::FormaPlanner;
-use crate::planning::FormaPlanInput;
-use crate::records::stacks::all_stacks;
 use super::holders::publishes;
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::stacks::all_stacks;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,

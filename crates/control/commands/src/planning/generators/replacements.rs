@@ -1,10 +1,10 @@
 //! Rejects a rotation that would replace an object which holds more than the secret, also inside a group.
 
-use crate::planning::FormaPlanInput;
 use super::holders::{is_holder, is_inner_holder};
 use super::new_bindings::NewBindings;
 use super::rotating::scheduled;
 use super::{key_of_resource, locate, referent};
+use crate::planning::FormaPlanInput;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange};
 use formwork_core_model::{

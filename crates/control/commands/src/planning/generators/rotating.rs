@@ -1,8 +1,8 @@
 //! Follows the values of generators through the declarations.
 
-use crate::planning::FormaPlanInput;
 use super::keepers::kept_paths;
 use super::{key_of_resource, key_of_row, references, referent};
+use crate::planning::FormaPlanInput;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
 use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
 use formwork_deploy::shared::steps::{ResourceKey, key_of};

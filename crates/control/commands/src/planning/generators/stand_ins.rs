@@ -1,7 +1,7 @@
 //! Gives the generators that draw their *stand-ins*: values with which providers plan before the real ones exist.
 
-use crate::planning::FormaPlanInput;
 use super::rotating::generated;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{Catalog as _, Label};
 use formwork_services::error::ControlError;

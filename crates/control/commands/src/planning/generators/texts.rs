@@ -4,10 +4,10 @@
 //! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
-use crate::formae::FormaStacks;
-use crate::planning::FormaPlanInput;
-use crate::records::from_rows::{expression, names, point_at, relabel};
 use super::{key_of_resource, key_of_row, references, referent};
+use crate::planning::FormaPlanInput;
+use crate::records::FormaStacks;
+use crate::records::from_rows::{expression, names, point_at, relabel};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,

@@ -3,10 +3,10 @@
 //! A provider sends a write-only attribute, such as `password_wo`, only when its version attribute changes too. Otherwise
 //! the rotation would succeed and leave the old value in force.
 
-use crate::planning::FormaPlanInput;
 use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, scheduled};
 use super::{key_of_resource, locate};
+use crate::planning::FormaPlanInput;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, Plan, Segment, Step,
 };

@@ -4,7 +4,7 @@
 
 mod checksum;
 
-use crate::formae::FormaPlanner;
+use super::FormaPlanner;
 use checksum::Checksums;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::setting_names::{holds_checksum, may_name_sent_file};

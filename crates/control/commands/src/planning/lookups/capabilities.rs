@@ -43,11 +43,7 @@ impl DataLookups {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(crate) fn check_no_loss_by_guess(
-    forma: &Forma,
-    plan: &Plan,
-    rows: &[Row],
-) -> Result<(), ControlError> {
+pub(crate) fn check_no_loss_by_guess(forma: &Forma, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
     for lookup in forma.lookups.iter().filter(|lookup| lookup.values.get(Lookup::GUESSING_SOURCES).is_some())
     {
         let target = lookup.target.as_deref().unwrap_or_default();
@@ -93,11 +89,7 @@ pub(crate) fn check_no_loss_by_guess(
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(crate) fn check_no_loss_by_sight(
-    forma: &Forma,
-    plan: &Plan,
-    rows: &[Row],
-) -> Result<(), ControlError> {
+pub(crate) fn check_no_loss_by_sight(forma: &Forma, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
     for lookup in forma.lookups.iter().filter(|lookup| lookup.is_of_capabilities()) {
         let Some(relied_on) = lookup.values.get(Lookup::RELIED_ON) else { continue };
         for step in plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false }) {
@@ -126,12 +118,4 @@ pub(crate) fn check_no_loss_by_sight(
         }
     }
     Ok(())
-}
-
-/// Replaces the capabilities among the lookups that a stack keeps with those of a patch, which expands whole sources too.
-pub(crate) fn keep_capabilities(forma: &Forma, stack: &str, kept: &mut Vec<Lookup>) {
-    for lookup in crate::records::lookups::kept(forma, stack).into_iter().filter(Lookup::is_of_capabilities) {
-        kept.retain(|earlier| !earlier.asks_as(&lookup));
-        kept.push(lookup);
-    }
 }

@@ -1,12 +1,12 @@
 //! Looks up a data source. It is planned as the only resource of a stack that is never stored, so its target, references
 //! and secrets are resolved exactly as those of a declared one.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::planning::FormaPlanInput;
+use super::{LookUp, failed, too_early, values};
 use crate::planning::targets::TargetComparer;
 use crate::planning::validate::FormaValidator;
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::FormaStacks;
 use crate::records::stacks::outputs::references;
-use super::{LookUp, failed, too_early, values};
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{

@@ -12,10 +12,11 @@
 //! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
 //! | `saved_reads.rs`, `answers.rs` | do the same for data sources |
 //! | `values.rs` | the form in which values leave the server |
-//! | `records.rs` | the lookups of a plan, and those that a stack keeps |
+//! | `checks.rs` | the checks of the lookups of a plan |
 
 mod answers;
 mod capabilities;
+pub(crate) mod checks;
 mod data;
 mod outdated;
 mod outputs;
@@ -24,7 +25,7 @@ mod revealed;
 mod saved_reads;
 mod values;
 
-pub(crate) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, keep_capabilities};
+pub(crate) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight};
 pub use data::DataLookups;
 pub(crate) use outdated::SavedLookups;
 pub use outputs::{OutputLookups, WantedOutputs};

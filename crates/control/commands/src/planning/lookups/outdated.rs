@@ -1,9 +1,10 @@
 //! Rejects a saved plan if outputs that it looked up have changed since. That of a single forma may still create objects.
 
-use crate::formae::{FormaPlanner, FormaStacks};
-use crate::records::stacks::StackDoc;
 use super::{DataLookups, OutputLookups, WantedOutputs};
-use crate::conventions::FormationNames;
+use crate::planning::FormaPlanner;
+use crate::records::FormaStacks;
+use crate::records::formations::names::FormationNames;
+use crate::records::stacks::StackDoc;
 use formwork_core_model::{Action, ErrorCode, Json, Plan, ProjectId, sha256_hex};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};

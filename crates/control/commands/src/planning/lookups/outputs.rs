@@ -4,10 +4,10 @@
 //! A stack stores its outputs as declarations, whose references are resolved here against rows. An output that is
 //! declared as a secret is stored sealed.
 
-use crate::formae::FormaStacks;
+use super::{LookUp, failed, too_early, values};
+use crate::records::FormaStacks;
 use crate::records::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
-use super::{LookUp, failed, too_early, values};
 use formwork_core_model::{
     Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
 };

@@ -3,11 +3,13 @@
 //! The client answers a lookup of another part's stack with them, and the plan of the whole checks that it has. Whoever
 //! may plan a stack with its outputs may also look them up, so they need no permission of their own.
 
-use crate::planning::stack_labels;
-use crate::records::stacks::outputs::{StackRows, is_secret, references, refers_to_secret, resolved, row_of, shown};
-use crate::records::stacks::secret_outputs::is_storable;
 use super::outputs::{WantedOutputs, withheld_output};
 use super::{too_early, values};
+use crate::records::stacks::outputs::{
+    StackRows, is_secret, references, refers_to_secret, resolved, row_of, shown,
+};
+use crate::records::stacks::secret_outputs::is_storable;
+use crate::records::stacks::stack_labels;
 use formwork_core_model::{
     Action, Expr, InstanceKey, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
 };

@@ -1,8 +1,8 @@
 //! Authorises the lookup with which a source reads an object's secrets. Like revealing a secret output, it needs the
 //! right to the secrets of the object's stack, and is audited.
 
-use crate::records::stacks::StackDoc;
 use super::{DataLookups, failed};
+use crate::records::stacks::StackDoc;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::{ProjectId, TargetName};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};

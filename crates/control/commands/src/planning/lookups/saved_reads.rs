@@ -3,14 +3,14 @@
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
 
-use crate::apply::ApplyForma;
-use crate::planning::losses::{ValueSources, destroying_steps};
-use crate::records::stacks::outputs::references;
 use super::answers::has_changed;
 use super::{LookUp, SavedLookups};
+use crate::planning::losses::{ValueSources, destroying_steps};
+use crate::records::stacks::outputs::references;
 use formwork_core_model::{ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::PlanChange;
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_forma_model::{Forma, LookupKind, Resource, stack_id, wire};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -68,7 +68,8 @@ impl SavedLookups {
     pub(crate) async fn reads_to_repeat(
         &self,
         principal: &Principal,
-        request: &ApplyForma,
+        forma: &Forma,
+        options: &RequestOptions,
         plan: &Plan,
         changes: &[PlanChange],
     ) -> Result<Vec<SavedRead>, ControlError> {
@@ -77,8 +78,7 @@ impl SavedLookups {
         if destroying.is_empty() {
             return Ok(reads);
         }
-        let forma = &request.forma;
-        let take_over = request.options.take_over || !forma.selection.readdress.is_empty();
+        let take_over = options.take_over || !forma.selection.readdress.is_empty();
         for (lookup, question) in forma.lookups.iter().zip(&forma.lookup_questions) {
             // Capabilities are skipped: any new API of the target would outdate the plan, which shows their effect.
             if lookup.kind != LookupKind::Data || lookup.is_of_capabilities() {

@@ -9,7 +9,6 @@ mod keep;
 mod tests;
 mod values;
 
-use crate::apply::ApplyForma;
 use super::FormaPlanInput;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{
@@ -40,18 +39,19 @@ impl<'a> StoredVariables<'a> {
     pub(crate) async fn complete(
         &self,
         clearance: &Clearance,
-        request: &ApplyForma,
+        forma: &Forma,
+        mode: Mode,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut warnings = Vec::new();
         // A patch takes all omitted properties from the state.
         let mut inherits: fn(&ResourceDesired) -> bool = |_| true;
-        if request.mode != Mode::Patch {
-            warnings = self.keep_sensitive_variables(clearance, &request.forma, input).await?;
+        if mode != Mode::Patch {
+            warnings = self.keep_sensitive_variables(clearance, forma, input).await?;
             inherits = asks_for_stored_values;
         }
         let rows: Vec<&Row> = input.rows.iter().collect();
-        let checking = self.check_omitted(clearance, &request.forma, &input.desired, &rows, inherits);
+        let checking = self.check_omitted(clearance, forma, &input.desired, &rows, inherits);
         warnings.extend(Box::pin(checking).await?);
         Ok(warnings)
     }

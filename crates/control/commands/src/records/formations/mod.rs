@@ -3,8 +3,10 @@
 
 pub mod declared_properties;
 mod former_ids;
+pub mod names;
+pub mod notes;
+pub mod retry;
 
-use crate::template::retry::FailedDeploy;
 use declared_properties::DeclaredProperties;
 use former_ids::FormerIds;
 use formwork_access::authorise::AccessRequest;
@@ -21,6 +23,7 @@ use formwork_store_core::{
     KeyRange, Link, ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UniqueKey,
     UnreadableRecord,
 };
+use retry::FailedDeploy;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,7 @@
-//! When a TTL policy destroys a stack, and the warning for one that is overdue as soon as it is applied.
+//! When a TTL policy destroys a stack.
 
-use crate::apply::phases::ApplyPlanner;
-use super::NamedStack;
-use super::policies::effective;
-use super::settings::SettingChange;
-use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Timestamp};
-use formwork_forma_model::{Forma, Lifetime, PolicyView};
-use formwork_services::error::ControlError;
+use formwork_core_model::{Json, Timestamp};
+use formwork_forma_model::{Lifetime, PolicyView};
 
 /// 2000-01-01, in milliseconds since 1970. An earlier expiry time is assumed to be an error and ignored.
 const EARLIEST: i64 = 946_684_800_000;
@@ -37,37 +32,4 @@ pub fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
 fn parse_expiry_time(text: &str) -> Option<Timestamp> {
     let millis = text.parse::<jiff::Timestamp>().ok()?.as_millisecond();
     (millis >= EARLIEST).then_some(Timestamp(millis))
-}
-
-impl ApplyPlanner {
-    /// A warning for each stack that gets a TTL which has already run out.
-    pub(crate) async fn overdue_stacks(
-        &self,
-        project: &ProjectId,
-        forma: &Forma,
-        stacks: &[NamedStack],
-        settings: &[SettingChange],
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let changes: Vec<_> = settings.iter().filter(|change| change.kind == "policy").collect();
-        if changes.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut shared = self.stacks.named_policies(project).await?;
-        shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let now = self.clock.now();
-        let overdue = changes.into_iter().filter_map(|change| {
-            let stack = stacks.iter().find(|stack| Some(&stack.label) == change.stack.as_ref())?;
-            let created_at = stack.created_at().unwrap_or(now);
-            let policies = effective(std::slice::from_ref(change.after.as_ref()?), &shared);
-            end(&policies, created_at).filter(|end| end.at <= now)?;
-            let message = format!(
-                "The TTL of stack `{}` has already run out, so an agent will destroy the stack as soon as this is applied",
-                stack.label
-            );
-            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message)
-                .refined(ErrorCode::TtlExpired);
-            Some(warning.at(change.place.clone()).hint("a TTL counts from the stack's creation: set a longer one"))
-        });
-        Ok(overdue.collect())
-    }
 }

@@ -3,9 +3,9 @@
 //! Any stack may refer to a policy, so a guest must not block the policy's owners from changing it. Nor may those owners
 //! gain control of the guest. If the author of a change may not apply all guests, they keep their present version.
 
-use crate::formae::FormaStacks;
 use super::policies::{PolicyDoc, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
+use crate::records::FormaStacks;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::PolicyView;

@@ -1,6 +1,6 @@
 //! Reads and writes the record of a stack: its label, policies, outputs and origin. Its rows are stored separately.
 //!
-//! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin, aliases and
+//! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin and
 //! what an apply has yet to confirm.
 
 pub(crate) mod dependents;
@@ -17,15 +17,14 @@ mod unconfirmed_outputs;
 mod unconfirmed_safeguards;
 pub(crate) mod upstreams;
 
-use crate::apply::ApplyForma;
-use crate::formae::FormaStacks;
-use super::selection::{Owner, covers_stack};
+use super::FormaStacks;
 use super::effects::Author;
+use super::selection::{Owner, covers_stack};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{
-    Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, TARGET_STACK, Timestamp,
-    TypeName, digest_of, is_target_stack, target_stack,
+    Action, Desired, Digest, Generation, Json, Mode, Ownership, Plan, ProjectId, Row, RowId, RowRef, StackId,
+    TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack, target_stack,
 };
 use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_engine::progress::Phase;
@@ -126,7 +125,7 @@ pub struct StackDoc {
     pub(crate) after: BTreeSet<String>,
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) undo_marks: crate::planning::takeovers::UndoMarks,
+    pub(crate) undo_marks: UndoMarks,
 }
 
 /// A stack that was renamed. The time distinguishes it from a later stack with the same label.
@@ -398,20 +397,19 @@ impl FormaStacks {
     /// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
     pub(super) fn record_writes(
         &self,
-        project: &ProjectId,
-        request: &ApplyForma,
+        forma: &Forma,
+        mode: Mode,
+        origin: &origin::Origin,
         plan: &Plan,
         known: &[NamedStack],
         shared: &BTreeMap<String, Json>,
     ) -> Result<RecordChanges, ControlError> {
         let mut writes = Vec::new();
         let mut settings = Vec::new();
-        let forma = &*request.forma;
-        let mode = request.mode;
         let references = ReferenceNames::of(&plan.steps);
         for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
-            let origin = request.origin_of(label);
+            let origin = origin.of_stack(forma, label);
             let before = stack.doc().or(inherited.as_ref()).cloned();
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.safeguards = added_flags.or(after.safeguards);
@@ -423,7 +421,7 @@ impl FormaStacks {
             // The record is written when the operation begins, so new outputs and safeguards are marked until it
             // succeeds.
             unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
-            unconfirmed_safeguards::mark(request, plan, id, &mut before, &mut after);
+            unconfirmed_safeguards::mark(forma, mode, plan, id, &mut before, &mut after);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
@@ -434,7 +432,7 @@ impl FormaStacks {
             if mode == Mode::Patch
                 && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
             {
-                crate::planning::lookups::keep_capabilities(forma, label, &mut after.lookups);
+                super::lookups::keep_capabilities(forma, label, &mut after.lookups);
             }
             if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
                 root_states::record(forma, label, &mut after.root_states);
@@ -473,7 +471,7 @@ impl FormaStacks {
                 continue;
             }
             settings.extend(changes);
-            writes.push(stack.write(project, &after));
+            writes.push(stack.write(&plan.project, &after));
         }
         Ok(RecordChanges { writes, settings })
     }
@@ -583,7 +581,7 @@ pub async fn confirmed(
     let Some(mut record) = reported(StackRecord::decode(stack)) else { return Ok(None) };
     let has_outputs = unconfirmed_outputs::confirm(&record.id, &mut record.doc, ending);
     let has_flags = unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
-    let has_renames = crate::apply::former_rows::record(&record.id, &mut record.doc, ending);
+    let has_renames = record_renames(&record.id, &mut record.doc, ending);
     let has_answers = super::upstream::confirm(&record.id, &mut record.doc, ending);
     if !has_outputs && !has_flags && !has_renames && !has_answers {
         return Ok(None);
@@ -651,6 +649,29 @@ impl Searchable for StackRecord {
             _ => Vec::new(),
         }
     }
+}
+
+/// The stacks that a plan changes, by label.
+pub(crate) fn labels_of(plan: &Plan) -> BTreeSet<String> {
+    let names = plan.stacks.iter().map(|stack| &*stack.key.name);
+    names.filter(|name| *name != TARGET_STACK).map(str::to_owned).collect()
+}
+
+/// The marked rows of a stack. A mark holds until the row's next write, which changes its generation.
+pub(crate) type UndoMarks = BTreeMap<RowId, Generation>;
+
+/// The labels of the stacks that a forma declares or has resources in.
+pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
+    let used = forma.resources.iter().map(|resource| resource.stack.to_string());
+    used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()
+}
+
+/// Updates the interrupted renames of a stack when an operation ends. Returns whether `doc` has changed.
+pub(crate) fn record_renames(stack: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+    // Auto-reconcile, a cascade and a state edit plan from the rows, and so say nothing about the source.
+    let is_reconciled =
+        ending.plan.stacks.iter().any(|planned| planned.id == *stack && planned.ownership == Ownership::Full);
+    doc.interrupted_renames.update(stack, ending, is_reconciled)
 }
 
 #[cfg(test)]

@@ -2,11 +2,8 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
-use crate::apply::ApplyForma;
-use crate::apply::phases::ApplyPlanner;
-use crate::formae::FormaStacks;
-use super::policies::rewrite;
 use super::{NamedStack, StackDoc, StackRecord, stacks_with};
+use crate::records::FormaStacks;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
@@ -15,7 +12,7 @@ use formwork_forma_model::{Forma, Part, PartOwner};
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
-use formwork_store_core::{ObjectChange, Reader, StackFacet};
+use formwork_store_core::{Reader, StackFacet};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     project: Option<String>,
-    file: Option<String>,
+    pub(crate) file: Option<String>,
     environment: Option<EnvironmentName>,
     take_over: bool,
     #[serde(default)]
@@ -99,10 +96,7 @@ impl Origin {
 
     /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
     /// Those are applied from other files anyway, so only their project counts, and in either mode.
-    pub(crate) fn check_reached(
-        &self,
-        stacks: &[StackDoc],
-    ) -> Result<Vec<Diagnostic>, ControlError> {
+    pub(crate) fn check_reached(&self, stacks: &[StackDoc]) -> Result<Vec<Diagnostic>, ControlError> {
         let owned = |stack: &&StackDoc| {
             stack.source_project.is_some() && stack.source_project != self.project
                 || self.other_environment(stack).is_some()
@@ -244,11 +238,7 @@ impl Origin {
 
     /// The environment that a stack has after this origin has applied it. The first apply for an environment claims the
     /// stack even if nothing else changes, since the next might be another environment's.
-    pub(crate) fn environment_after(
-        &self,
-        mode: Mode,
-        stack: &StackDoc,
-    ) -> Option<EnvironmentName> {
+    pub(crate) fn environment_after(&self, mode: Mode, stack: &StackDoc) -> Option<EnvironmentName> {
         if self.take_over && mode == Mode::Reconcile {
             return self.environment.clone();
         }
@@ -321,7 +311,7 @@ impl Origin {
     }
 
     /// Whether a stack was last applied from the same project and environment, but from another file.
-    fn is_other_file(&self, stack: &StackDoc) -> bool {
+    pub(crate) fn is_other_file(&self, stack: &StackDoc) -> bool {
         self.project == stack.source_project
             && self.other_environment(stack).is_none()
             && self.file.as_ref().zip(stack.source_file.as_ref()).is_some_and(|(own, other)| own != other)
@@ -342,7 +332,7 @@ impl Origin {
 pub(crate) struct Owners {
     project: String,
     /// By the stack's label; a stack without an owner is left out.
-    stacks: BTreeMap<String, String>,
+    pub(crate) stacks: BTreeMap<String, String>,
 }
 
 impl Owners {
@@ -368,37 +358,6 @@ impl Owners {
             }
         }
         Ok(())
-    }
-}
-
-impl ApplyPlanner {
-    /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
-    pub(crate) async fn file_changes(
-        &self,
-        project: &ProjectId,
-        request: &ApplyForma,
-        warnings: &[Diagnostic],
-    ) -> Result<Vec<ObjectChange>, ControlError> {
-        let forma = &request.forma;
-        let is_whole = forma.selection.only.is_empty() && !forma.leaves_out();
-        let is_warned =
-            warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::StackAppliedElsewhere));
-        let mut changes = Vec::new();
-        if request.mode != Mode::Reconcile || !is_whole || !is_warned {
-            return Ok(changes);
-        }
-        let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
-        for stack in self.stacks.stacks_labelled(project, &labels).await? {
-            let origin = request.origin_of(&stack.label);
-            let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
-                continue;
-            };
-            record.doc.source_file.clone_from(&origin.file);
-            record.doc.resources_file.clone_from(&origin.file);
-            record.doc.source_inputs = self.stacks.inputs_digest(forma.inputs_of(&stack.label));
-            changes.push(rewrite(&*self.reader, project, &record).await?);
-        }
-        Ok(changes)
     }
 }
 

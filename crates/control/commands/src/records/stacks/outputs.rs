@@ -1,12 +1,12 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear. Those
-//! with secrets are kept encrypted: see `secrets/secret_outputs.rs`.
+//! with secrets are kept encrypted: see `secret_outputs.rs`.
 
-use crate::formae::{FormaStacks, State};
-use crate::planning::stack_labels;
+use super::secret_outputs::{is_sealed, is_storable};
+use super::stack_labels;
+use crate::records::FormaStacks;
 use crate::records::address::Address;
 use crate::records::misspelt_stacks::StackLabels;
-use super::secret_outputs::{is_sealed, is_storable};
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::group::secret_marks_property;
@@ -20,8 +20,6 @@ use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_identity::Principal;
 use formwork_planner::{ReferenceNames, referred_operand};
 use formwork_services::error::ControlError;
-use formwork_services::query::Query;
-use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -362,55 +360,5 @@ impl FormaStacks {
             }
         }
         Ok((outputs, others))
-    }
-}
-
-impl State {
-    /// The outputs of each stack of a project that the caller may list, by the stack's label.
-    ///
-    /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`.
-    pub fn outputs<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: Option<&'a ProjectId>,
-    ) -> BoxFuture<'a, Result<Vec<StackOutputs>, ControlError>> {
-        Box::pin(async move {
-            let project = authorise::project_of(principal, project)?;
-            let mut all = Vec::new();
-            let mut rows = StackRows::new();
-            for record in self.stacks.visible_stacks(principal, &project, &Query::default(), "stack").await? {
-                let mut outputs = StackOutputs {
-                    stack: record.doc.label,
-                    values: IndexMap::new(),
-                    unavailable: Vec::new(),
-                    secret: Vec::new(),
-                    source_project: record.doc.source_project,
-                    source_environment: record.doc.source_environment.map(|name| name.to_string()),
-                    source_file: record.doc.source_file,
-                };
-                for (name, stored) in record.doc.outputs {
-                    if is_sealed(&stored) {
-                        outputs.secret.push(name);
-                        continue;
-                    }
-                    let mut value = None;
-                    if let Ok(declared) = wire::read_value(stored, &project) {
-                        self.stacks.load_referred(principal, &project, &declared, &mut rows).await?;
-                        if refers_to_secret(&rows, &declared) {
-                            outputs.secret.push(name);
-                            continue;
-                        }
-                        value = resolved(&declared, &|reference| shown(&rows, reference));
-                    }
-                    match value {
-                        Some(value) => drop(outputs.values.insert(name, value)),
-                        None => outputs.unavailable.push(name),
-                    }
-                }
-                all.push(outputs);
-            }
-            Ok(all)
-        })
     }
 }

@@ -2,14 +2,13 @@
 //!
 //! A *policy* is a TTL or an auto-reconcile schedule.
 
-use crate::apply::ApplyForma;
-use crate::formae::FormaStacks;
-use crate::records::effects::Author;
 use super::guests::GuestVersion;
+use super::origin::Origin;
 use super::settings::SettingChange;
-use super::stacks_with;
-use super::{NamedStack, RecordChanges, StackRecord};
-use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
+use super::{NamedStack, RecordChanges, StackRecord, stacks_with};
+use crate::records::FormaStacks;
+use crate::records::effects::Author;
+use formwork_core_model::{Json, Mode, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::{Forma, PolicyView};
 use formwork_services::error::ControlError;
 use formwork_store_core::{
@@ -51,15 +50,16 @@ impl FormaStacks {
     /// The changes that an apply makes to the records of stacks and policies.
     pub(crate) async fn records_for(
         &self,
-        project: &ProjectId,
-        request: &ApplyForma,
+        forma: &Forma,
+        mode: Mode,
+        origin: &Origin,
         stacks: &[NamedStack],
         plan: &Plan,
     ) -> Result<RecordChanges, ControlError> {
-        let forma = &request.forma;
+        let project = &plan.project;
         let mut shared = self.named_policies(project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let mut records = self.record_writes(project, request, plan, stacks, &shared)?;
+        let mut records = self.record_writes(forma, mode, origin, plan, stacks, &shared)?;
         records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
         let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
         records.writes.extend(writes);
@@ -137,10 +137,7 @@ impl FormaStacks {
     }
 
     /// The records of all named policies of a project.
-    pub(crate) async fn policy_docs(
-        &self,
-        project: &ProjectId,
-    ) -> Result<Vec<PolicyDoc>, ControlError> {
+    pub(crate) async fn policy_docs(&self, project: &ProjectId) -> Result<Vec<PolicyDoc>, ControlError> {
         let query = PolicyDoc::query().in_project(project).linked(listed());
         Ok(PolicyDoc::list(&*self.reader, &query).await?.map(|record| record.doc).items)
     }

@@ -1,23 +1,16 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
 //! [`State::secret_output`] opens it for a caller.
 
-use crate::formae::{FormaStacks, State};
-use crate::records::address::Address;
+use super::outputs::{OutputDeclarations, follow, is_secret};
 use super::{STACK, StackDoc, StackRecord};
-use super::outputs::{OutputDeclarations, StackRows, follow, is_secret, references, refers_to_secret, resolved, row_of, shown};
-use formwork_access::authorise;
-use formwork_core_model::{
-    ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
-    Visibility, same,
-};
-use formwork_deploy::authorise::{Effect, Effects, Purpose};
-use formwork_forma_model::{Forma, stack_id, wire};
-use formwork_identity::Principal;
+use crate::records::FormaStacks;
+use crate::records::address::Address;
+use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Sealed, Secret, StackId, same};
+use formwork_forma_model::{Forma, wire};
 use formwork_services::error::ControlError;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 
 /// Whether a stored output is secret.
 pub(crate) fn is_sealed(stored: &Json) -> bool {
@@ -123,125 +116,9 @@ impl FormaStacks {
     }
 
     /// The declaration in a stored secret output.
-    pub(crate) fn opened(
-        &self,
-        stack: &StackId,
-        name: &str,
-        stored: &Json,
-    ) -> Option<Secret<Json>> {
+    pub(crate) fn opened(&self, stack: &StackId, name: &str, stored: &Json) -> Option<Secret<Json>> {
         let sealed = Sealed::parse(stored["$value"].as_str()?).ok()?;
         let text = self.key.open(&associated_data(stack, name), &sealed).ok()?;
         serde_json::from_slice(text.expose()).ok().map(Secret::new)
     }
-}
-
-impl State {
-    /// The value of a secret output. This needs the right to apply its stack or to read that stack's secrets, and the same
-    /// for each stack whose secrets it refers to. Every such read is audited.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`, `NOT_FOUND`, `SECRET_UNAVAILABLE`.
-    pub fn secret_output<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: Option<&'a ProjectId>,
-        stack: &'a str,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Secret<Json>, ControlError>> {
-        Box::pin(async move {
-            let project = &authorise::project_of(principal, project)?;
-            let reading =
-                Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
-            // The right to plan is not enough: a plan shows no secret.
-            let clearance = &self
-                .pipeline
-                .authoriser
-                .authorise(principal, project, Purpose::Apply, reading.into())
-                .await?;
-            let named = self.stacks.known_stack(project, stack).await?;
-            let doc = named.doc().cloned().unwrap_or_default();
-            let not_found = || {
-                let message = format!("The stack '{stack}' has no secret output '{name}'.");
-                ControlError::new(ErrorCode::ResourceNotFound, message)
-            };
-            let stored = doc.outputs.get(name).ok_or_else(not_found)?;
-            let unavailable = |why: &str| {
-                let message = format!("The output '{name}' has no value: {why}. Apply its stack again.");
-                ControlError::new(ErrorCode::SecretUnavailable, message)
-            };
-            let declared = if is_sealed(stored) {
-                self.stacks.opened(&named.id, name, stored)
-            } else {
-                Some(Secret::new(stored.clone()))
-            };
-            let declared = declared.and_then(|secret| wire::read_value(secret.into_exposed(), project).ok());
-            let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
-
-            let mut effects = Effects::default();
-            // The caller must be allowed to refer to every stack that the output shows a value of.
-            effects.add_shown(stack, &declared);
-            clearance.authorise(effects).await?;
-            let mut rows = StackRows::new();
-            // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
-            let mut hidden = Vec::new();
-            let mut effects = Effects::default();
-            for reference in references(&declared) {
-                let RefTarget::Resource { stack: Some(source), .. } = &reference.to else { continue };
-                if !rows.contains_key(&*source.name) {
-                    rows.insert(
-                        source.name.to_string(),
-                        self.reader.rows(&stack_id(project, &source.name)).await?,
-                    );
-                }
-                let is_hidden = shown(&rows, &reference) == Operand::Pending;
-                if is_hidden || reference.visibility == Visibility::Opaque {
-                    effects.add(Effect::Secret {
-                        stack: source.name.to_string(),
-                        reference: reference.to_string(),
-                    });
-                }
-                if is_hidden {
-                    hidden.push(reference);
-                }
-            }
-            if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
-                return Err(not_found());
-            }
-            clearance.authorise(effects).await?;
-            clearance.audit_secrets().await?;
-
-            let mut fetched = Vec::new();
-            for reference in hidden {
-                let row = row_of(&rows, &reference)
-                    .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
-                fetched.push((
-                    self.pipeline.observer.reveal(clearance, project, row, &reference).await?,
-                    reference,
-                ));
-            }
-            let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| source == reference) {
-                Some((value, _)) => Operand::Known(value.expose().clone()),
-                None => shown(&rows, reference),
-            };
-            let value = resolved(&exposed(&declared, &operand), &operand);
-            value.map(Secret::new).ok_or_else(|| unavailable("it refers to something that does not exist"))
-        })
-    }
-}
-
-/// A value with its own secrets in the clear. A template is evaluated, and stays as it is if that fails.
-fn exposed(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Expr {
-    let operand = |part: &Part| match part {
-        Part::Text(text) => Operand::Known(Json::from(&**text)),
-        Part::Ref(reference) => resolve(reference),
-        Part::Secret(secret) => Operand::Known(secret.expose().clone()),
-    };
-    let Ok(clear) = value.try_map(&mut |_, leaf| {
-        let plain = match leaf {
-            ExprLeaf::Secret(secret) => Some(secret.expose().clone()),
-            other => other.computed_from(&operand),
-        };
-        Ok::<_, Infallible>(Some(plain.map_or_else(|| Expr::Leaf(leaf.clone()), Expr::Plain)))
-    });
-    clear.unwrap_or_default()
 }

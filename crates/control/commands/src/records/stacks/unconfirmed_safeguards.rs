@@ -4,11 +4,10 @@
 //! or failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
 //! for every row that is removed.
 
-use crate::apply::ApplyForma;
 use super::StackDoc;
 use formwork_core_model::{DeletionPolicy, Mode, Plan, Row, RowRef, StackId, stricter};
 use formwork_engine::Ending;
-use formwork_forma_model::Safeguards;
+use formwork_forma_model::{Forma, Safeguards};
 use formwork_store_core::{Reader, StoreError};
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +38,8 @@ impl StackDoc {
 /// A reconcile takes the unconfirmed ones out of `before`, so that its plan lists them and runs even if nothing else is
 /// left to do.
 pub(crate) fn mark(
-    request: &ApplyForma,
+    forma: &Forma,
+    mode: Mode,
     plan: &Plan,
     id: &StackId,
     before: &mut StackDoc,
@@ -52,8 +52,7 @@ pub(crate) fn mark(
         after.unconfirmed_safeguards = None;
         return;
     }
-    let forma = &request.forma;
-    let is_reconciling = request.mode == Mode::Reconcile
+    let is_reconciling = mode == Mode::Reconcile
         && forma.selection.only.is_empty()
         && forma.resources.iter().any(|resource| *resource.stack == *after.label);
     let has_arrivals = (plan.steps.iter())

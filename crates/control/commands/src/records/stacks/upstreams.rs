@@ -1,10 +1,8 @@
 //! Finds the stacks that a stack comes after: those whose outputs it looks up, and its declared dependencies.
 
-use crate::formae::FormaStacks;
-use crate::planning::stack_labels;
-use crate::start::labels_of;
-use super::StackDoc;
 use super::outputs::references;
+use super::{StackDoc, labels_of, stack_labels};
+use crate::records::FormaStacks;
 use formwork_core_model::{Handover, Json, Plan, ProjectId, RefTarget};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};

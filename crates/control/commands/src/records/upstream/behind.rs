@@ -1,10 +1,10 @@
 //! Finds the values of other stacks that have changed since a stack was applied. It reads only the stack's upstreams, and
 //! calls no provider.
 
-use crate::formae::FormaStacks;
-use crate::records::stacks::StackDoc;
 use super::outputs::{PresentOutputs, looked_up_names, used_value};
 use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
+use crate::records::FormaStacks;
+use crate::records::stacks::StackDoc;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
 use formwork_core_model::{InstanceKey, ProjectId, Ref, Row, RowId, StackId, digest_of, is_target_stack};

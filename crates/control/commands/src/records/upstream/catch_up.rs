@@ -4,11 +4,9 @@
 //! stay beside them until a reconcile of the whole stack has succeeded. A reconcile without changes is no operation, and
 //! stores its lookups with its side records.
 
-use crate::apply::ApplyForma;
-use crate::formae::FormaStacks;
-use crate::planning::stack_labels;
-use crate::records::stacks::{StackDoc, StackRecord, policies, upstreams};
 use super::behind::Upstreams;
+use crate::records::FormaStacks;
+use crate::records::stacks::{StackDoc, StackRecord, policies, stack_labels, upstreams};
 use formwork_core_model::{Action, Mode, Plan, RowId, StackId};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_engine::Ending;
@@ -60,12 +58,13 @@ pub(crate) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
 /// Adds to the plan of an apply the writes that record the values which its stacks take from others.
 pub(crate) async fn catch_up(
     stacks: &FormaStacks,
-    request: &ApplyForma,
+    forma: &Forma,
+    mode: Mode,
     prepared: &mut PreparedPlan,
 ) -> Result<(), ControlError> {
     let reader = &*stacks.reader;
     let project = &prepared.plan.project;
-    for label in stack_labels(&request.forma) {
+    for label in stack_labels(forma) {
         let Some(stored) = stacks.known_stack(project, &label).await?.record else { continue };
         let writes = prepared.records.iter_mut().filter_map(|write| match write {
             ObjectWrite::Update(change) => Some(change),
@@ -76,7 +75,7 @@ pub(crate) async fn catch_up(
             Some(change) => StackDoc::from_document(&change.id, &change.doc)?,
             None => stored.doc.clone(),
         };
-        let doc = caught_up(stacks, request, &prepared.plan, &stored, planned.clone()).await?;
+        let doc = caught_up(stacks, forma, mode, &prepared.plan, &stored, planned.clone()).await?;
         if doc == planned {
             continue;
         }
@@ -93,14 +92,14 @@ pub(crate) async fn catch_up(
 /// Completes the record that a plan would leave a stack with.
 async fn caught_up(
     stacks: &FormaStacks,
-    request: &ApplyForma,
+    forma: &Forma,
+    mode: Mode,
     plan: &Plan,
     stored: &StackRecord,
     mut doc: StackDoc,
 ) -> Result<StackDoc, ControlError> {
-    let forma = &request.forma;
     // A file with only a stack's policies says nothing about its resources.
-    let is_whole = request.mode == Mode::Reconcile
+    let is_whole = mode == Mode::Reconcile
         && forma.selection.only.is_empty()
         && !forma.leaves_out()
         && forma.resources.iter().any(|resource| *resource.stack == *doc.label);

@@ -11,7 +11,7 @@
 //! | `catch_up.rs` | the record that an apply has brought a stack up to date |
 
 mod behind;
-mod catch_up;
+pub(crate) mod catch_up;
 mod outputs;
 mod planned;
 mod references;

@@ -1,11 +1,11 @@
 //! Finds the stacks outside a plan that use a value which it changes. It reads only the plan's stacks and their users.
 
-use crate::records::stacks::{STACK, StackDoc, dependents};
-use crate::records::stacks::outputs::StackRows;
-use crate::records::stacks::settings::SettingChange;
 use super::outputs::{DeclaredOutputs, OutputValue, PresentOutputs, present_operand, used_value};
 use super::planned::{NewValue, new_value};
 use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
+use crate::records::stacks::outputs::StackRows;
+use crate::records::stacks::settings::SettingChange;
+use crate::records::stacks::{STACK, StackDoc, dependents};
 use formwork_core_model::{
     Action, DeletionPolicy, InputLeaf, InputPart, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref,
     RefTarget, Row, RowId, RowRef, StackId, Step, StoredLeaf, is_target_stack,

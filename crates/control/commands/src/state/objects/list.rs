@@ -1,7 +1,7 @@
 //! Lists the objects of a group, and finds them by their bare addresses.
 
-use crate::state::{ListedRow, StateEntry, find_row};
 use super::{NamedObjects, find_objects, groups_among};
+use crate::state::{ListedRow, StateEntry, find_row};
 use formwork_core_model::group::{inner_addresses, type_in};
 use formwork_core_model::{NativeId, Row, TypeName};
 use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;

@@ -10,8 +10,8 @@ mod removal;
 mod show;
 mod steps;
 
-use crate::records::address::{Address, find, is_named};
 use super::{ListedRow, address, find_row};
+use crate::records::address::{Address, split};
 use formwork_core_model::{ErrorCode, Failure, Object};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -25,30 +25,6 @@ pub use show::entry_of;
 pub struct NamedObjects<'r> {
     pub group: &'r ListedRow,
     pub address: ObjectAddress,
-}
-
-/// Reads a name as `CALL/ADDRESS`. Returns the index of the call among `groups`, and the address; `None` if the name begins
-/// with none of them.
-///
-/// # Errors
-/// `VALIDATION_FAILED` if several have that name, or if no address follows it.
-pub(crate) fn split(
-    name: &str,
-    groups: &[Address<'_>],
-    among: &str,
-) -> Result<Option<(usize, ObjectAddress)>, ControlError> {
-    if let Some((call, address)) = ObjectAddress::splits(name).find(|(call, _)| is_named(call, groups)) {
-        return Ok(Some((find(call, groups, among)?, address)));
-    }
-    // Explain a name that begins with a call and goes on with a malformed address.
-    let mut halves = name.match_indices('/').map(|(at, _)| (&name[..at], &name[at + 1..]));
-    match halves.rfind(|(call, rest)| rest.contains(['.', '[']) && is_named(call, groups)) {
-        Some((call, rest)) => Err(ControlError::validation(format!(
-            "`{rest}` is not the address of an object in `{call}`. Write `TYPE.NAME`, `TYPE.NAME[0]` or \
-             `module.NAME.TYPE.NAME[\"KEY\"]`, in single quotes for a shell."
-        ))),
-        None => Ok(None),
-    }
 }
 
 fn groups_among<'r>(rows: &'r [ListedRow], catalog: &TypeCatalog) -> Vec<&'r ListedRow> {

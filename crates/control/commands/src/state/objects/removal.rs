@@ -1,9 +1,9 @@
 //! `state rm CALL/ADDRESS`: stops managing single objects of a group.
 
-use crate::formae::State;
-use crate::state::ListedRow;
 use super::steps::{EditedRow, edited_group, without_target};
 use super::{NamedObjects, check_answer, settled_object};
+use crate::formae::State;
+use crate::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
 use formwork_core_model::{EditRole, Patch, RowId};
 use formwork_deploy::authorise::Clearance;

@@ -1,9 +1,9 @@
 //! `state show CALL/ADDRESS`: shows one object of a group.
 
-use crate::formae::State;
-use crate::state::{ListedRow, StateEntry, entry};
 use super::steps::without_target;
 use super::{NamedObjects, StateObject};
+use crate::formae::State;
+use crate::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::group::{Edit, RESOURCES};

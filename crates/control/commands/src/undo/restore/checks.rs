@@ -1,12 +1,12 @@
 //! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
 //! only warn.
 
-use crate::planning::FormaPlanInput;
-use crate::planning::generators::is_inner_holder;
 use super::arming::RestoreInputs;
 use super::change::RestoreAction;
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
+use crate::planning::FormaPlanInput;
+use crate::planning::generators::is_inner_holder;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
 use formwork_core_model::{
     Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,

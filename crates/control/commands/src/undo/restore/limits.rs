@@ -2,10 +2,10 @@
 //!
 //! The plan of the apply warns of each such step.
 
-use crate::records::from_rows::by_id;
-use crate::undo::added::{added, sendable};
 use super::obstacle::Obstacle;
 use super::values::reads_own_values;
+use crate::records::from_rows::by_id;
+use crate::undo::added::{added, sendable};
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{

@@ -25,9 +25,10 @@ mod values;
 
 pub(crate) use survey::Survey;
 
-use crate::apply::AppliedForma;
-use crate::formae::{FormaPlanner, FormaStacks};
+use crate::planning::FormaPlanner;
 use crate::planning::generators::TextReader;
+use crate::records::FormaStacks;
+use crate::start::AppliedForma;
 use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
@@ -295,7 +296,7 @@ impl Restorer {
             return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
         }
         let caller = self.caller_of(&record).await?;
-        let effects = Effects::on_stacks(crate::start::labels_of(&plan));
+        let effects = Effects::on_stacks(crate::records::stacks::labels_of(&plan));
         let clearance =
             self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;

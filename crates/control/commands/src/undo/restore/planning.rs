@@ -2,6 +2,13 @@
 //!
 //! A *survey* lists the changed resources, each with its intended action.
 
+use super::Restorer;
+use super::arming::RestoreInputs;
+use super::change::{ChangedResource, RestoreAction};
+use super::outcomes::{intended_report, steps_by_row};
+use super::secrets::{drifted_secret, is_unchanged, kept_paths, own_secrets};
+use super::survey::Survey;
+use super::values::EarlierValues;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
 use crate::planning::command::Command;
@@ -9,15 +16,8 @@ use crate::planning::local_files::{LocalFiles, Resend};
 use crate::planning::row_view::{Address, RowView, mask_of};
 use crate::records::from_rows::{by_id, without_former_references};
 use crate::start::record_conflict;
-use crate::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use crate::undo::rollback::{PresentSecrets, Undone, keep_versions, missing_values, opened};
-use super::arming::RestoreInputs;
-use super::change::{ChangedResource, RestoreAction};
-use super::outcomes::{intended_report, steps_by_row};
-use super::secrets::{drifted_secret, is_unchanged, kept_paths, own_secrets};
-use super::survey::Survey;
-use super::values::EarlierValues;
-use super::Restorer;
+use crate::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, Desired, Digest, Expr, ExprLeaf, Guard, Label, Matching, Mode,

@@ -1,9 +1,9 @@
 //! Completes the report of a restore that has ended, by reading the objects. The first to ask for the report does that, so no crash
 //! can leave it undone.
 
-use crate::start::labels_of;
 use super::Restorer;
 use super::comparison::{After, Baseline, Expectation};
+use crate::records::stacks::labels_of;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
     Catalog as _, Observation, OperationRecord, OperationStatus, Plan, Row, RowId, is_target_stack,

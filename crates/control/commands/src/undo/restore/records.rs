@@ -1,8 +1,8 @@
 //! Restores the records of stacks and named policies, which an apply writes when it begins.
 
-use crate::formae::FormaStacks;
-use crate::records::stacks::{StackDoc, all_stacks};
+use crate::records::FormaStacks;
 use crate::records::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
+use crate::records::stacks::{StackDoc, all_stacks};
 use formwork_core_model::{Json, ProjectId, Row, StackId, is_target_stack};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_forma_model::is_forma_stack;

@@ -1,8 +1,8 @@
 //! Narrows a restore until nothing refuses it, and keeps the objects that the remaining ones may use.
 
-use crate::undo::shared_secrets::{may_take_secret, shared_sources};
 use super::change::{ChangedResource, RestoreAction};
 use super::survey::Survey;
+use crate::undo::shared_secrets::{may_take_secret, shared_sources};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, RefTarget, Row, RowId, Stored, StoredLeaf, Subject};

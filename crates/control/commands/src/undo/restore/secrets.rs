@@ -1,8 +1,8 @@
 //! The secrets in a restore. The history has only their digests, so their plaintexts are collected before the apply.
 
+use super::Restorer;
 use crate::planning::local_files::{LocalFiles, Resend};
 use crate::records::from_rows::by_id;
-use super::Restorer;
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,

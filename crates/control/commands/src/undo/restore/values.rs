@@ -1,11 +1,11 @@
 //! Adjusts the earlier declaration of one resource, so that it sends the values from just before the apply. A value that somebody
 //! has changed since stays.
 
-use crate::undo::{Adjustment, referred_in};
-use crate::undo::added::{added, is_blank, sendable};
-use crate::undo::drift::drifted_values;
 use super::before::Before;
 use super::change::ChangedResource;
+use crate::undo::added::{added, is_blank, sendable};
+use crate::undo::drift::drifted_values;
+use crate::undo::{Adjustment, referred_in};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Catalog as _, Lifecycle, Object, Patch, Path, Plan, ResourceDesired, Step, Stored, TypeName,

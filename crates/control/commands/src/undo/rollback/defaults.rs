@@ -1,7 +1,7 @@
 //! Resets the provider's defaults that later operations have overridden.
 
-use crate::undo::added::{added, sendable};
 use super::past::Undone;
+use crate::undo::added::{added, sendable};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, ErrorCode, Label, OperationId, Patch, Path, Plan, Row, RowId, Segment,
     Step, Stored, same,

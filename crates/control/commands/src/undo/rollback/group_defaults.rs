@@ -1,7 +1,7 @@
 //! Names the values inside a group that may be overridden defaults. A rollback cannot send them one by one.
 
-use crate::undo::added::is_blank;
 use super::past::Undone;
+use crate::undo::added::is_blank;
 use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Json, Path, Plan, Segment, Step, same};
 

@@ -1,12 +1,12 @@
 //! The resources that a rollback leaves alone: those whose earlier inputs are not at hand, and those that they still need.
 
-use crate::formae::FormaPlanner;
+use super::past::Undone;
+use super::secrets::{missing_values, opened};
+use crate::planning::FormaPlanner;
 use crate::planning::local_files::{LocalFiles, NamedFile, Resend};
 use crate::planning::takeovers::{can_put_back, record_of};
 use crate::records::from_rows::by_id;
 use crate::undo::shared_secrets::{may_take_secret, shared_sources};
-use super::past::Undone;
-use super::secrets::{missing_values, opened};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, ErrorCode, FindingCode, InstanceKey, Path, Row, RowId, Step, Stored,
     Subject,

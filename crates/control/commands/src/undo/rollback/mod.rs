@@ -14,7 +14,7 @@ mod way_back;
 pub(crate) use past::Undone;
 pub(crate) use secrets::{PresentSecrets, keep_versions, missing_values, opened};
 
-use crate::apply::AppliedForma;
+use super::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
@@ -23,10 +23,9 @@ use crate::planning::desired_state::PlannedState;
 use crate::planning::takeovers::{add_earlier_records, can_put_back, forget_or_delete};
 use crate::records::address::{Address, find};
 use crate::records::from_rows::by_id;
-use crate::records::stacks::{NamedStack, StackDoc};
 use crate::records::stacks::origin::Origin;
-use crate::start::show_or_start;
-use super::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
+use crate::records::stacks::{NamedStack, StackDoc};
+use crate::start::{AppliedForma, show_or_start};
 use defaults::Overridden;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{

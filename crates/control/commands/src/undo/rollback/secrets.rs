@@ -1,10 +1,10 @@
 //! The secrets in a rollback. A value that has become secret stays so. The history has only digests, so a secret that was
 //! changed keeps its value, and a changed text with a secret in it is [missing](missing_values).
 
-use crate::planning::generators::keep_settings;
-use crate::undo::source_row;
 use super::composed::is_composed;
 use super::past::Undone;
+use crate::planning::generators::keep_settings;
+use crate::undo::source_row;
 use formwork_core_model::group::{is_module_call, is_root_variable};
 use formwork_core_model::{
     Catalog as _, Diagnostic, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, ResourceDesired,

@@ -132,7 +132,7 @@ fn is_name(value: &Json) -> bool {
 
 /// Makes a parameter default to its value in the last deploy.
 fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
-    if given.is_some_and(|value| value == formwork_commands::template::notes::NO_ECHO) {
+    if given.is_some_and(|value| value == formwork_commands::records::formations::notes::NO_ECHO) {
         parameter.insert("no_echo".to_owned(), true.into());
     }
     if let Some(value) = given

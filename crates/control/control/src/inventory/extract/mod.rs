@@ -14,8 +14,8 @@ pub use terraform::{ExtractTerraform, TerraformObject};
 use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::formae::FormaStacks;
 use formwork_commands::planning::api_versions::of_row;
+use formwork_commands::records::FormaStacks;
 use formwork_commands::records::from_rows::{Rows, by_id};
 use formwork_commands::records::reaped::ReapedTargets;
 use formwork_commands::records::unmanaged::UnmanagedDoc;
@@ -184,9 +184,12 @@ impl Extractor {
             let mut found = Vec::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
-                let mut skipped =
-                    formwork_commands::records::selection::targets_of_others(&*self.reader, principal, &project)
-                        .await?;
+                let mut skipped = formwork_commands::records::selection::targets_of_others(
+                    &*self.reader,
+                    principal,
+                    &project,
+                )
+                .await?;
                 skipped.extend(closed.iter().cloned());
                 found = self.stacks.found_docs(&project).await?;
                 found.retain(|doc| !skipped.contains(doc.target.as_str()));

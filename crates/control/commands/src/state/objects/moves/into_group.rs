@@ -2,10 +2,10 @@
 //!
 //! `taken` is the plugin's answer that holds the moving objects.
 
-use crate::state::objects::settled_object;
-use crate::state::objects::destination::InGroup;
-use crate::state::objects::steps::{EditedRow, edited_group};
 use super::ObjectMove;
+use crate::state::objects::destination::InGroup;
+use crate::state::objects::settled_object;
+use crate::state::objects::steps::{EditedRow, edited_group};
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange, RESOURCES, module_call_type};
 use formwork_core_model::{
     EditRole, ErrorCode, Label, Object, Patch, PatchOp, Path, Row, RowId, RowRef, TARGET_STACK,

@@ -2,11 +2,11 @@
 //!
 //! Its source is in a group. `taken` is the plugin's answer that holds the moving object.
 
+use super::ObjectMove;
 use crate::records::address::Address;
 use crate::state::address;
 use crate::state::objects::check_answer;
 use crate::state::objects::steps::EditedRow;
-use super::ObjectMove;
 use formwork_core_model::group::Edit;
 use formwork_core_model::{Certainty, ErrorCode, Label, Row, TargetName, TypeName};
 use formwork_deploy::authorise::{HIDDEN_RESOURCE, Purpose};

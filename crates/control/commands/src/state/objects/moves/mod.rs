@@ -7,17 +7,16 @@ mod into_group;
 mod into_resource;
 mod safeguards;
 
-use crate::apply::AppliedForma;
-use crate::formae::State;
-use crate::records::address::{Address, destination};
-use crate::records::stacks::{NamedStack, RecordChanges, settings};
-use crate::records::stacks::origin::Origin;
-use crate::start::show_or_start;
-use crate::state::{ListedRow, find_row};
-use crate::state::state_move::MoveResource;
 use super::destination::{InGroup, KnownNames};
 use super::steps::{EditedRow, edited_group};
 use super::{check_answer, find_objects, groups_among, refused, settled_object};
+use crate::formae::State;
+use crate::records::address::{Address, destination};
+use crate::records::stacks::origin::Origin;
+use crate::records::stacks::{NamedStack, RecordChanges, settings};
+use crate::start::{AppliedForma, show_or_start};
+use crate::state::state_move::MoveResource;
+use crate::state::{ListedRow, find_row};
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange, module_call_type};
 use formwork_core_model::{
     Catalog as _, Certainty, EditRole, EditSource, Failure, Json, Label, Mode, NativeId, Object,

@@ -1,7 +1,7 @@
 //! Decides which safeguards against deletion (`protect`, `retain`, `prevent_destroy`) moved objects keep. No I/O.
 
-use crate::state::objects::destination::InGroup;
 use super::{Destination, ObjectMove};
+use crate::state::objects::destination::InGroup;
 use formwork_core_model::group::{InnerAction, destroyed_objects};
 use formwork_core_model::{DeletionPolicy, Diagnostic, ErrorCode, Object, Path, Row};
 use formwork_deploy::assess::guards::modules::prevents_destroy;

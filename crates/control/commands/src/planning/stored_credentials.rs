@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 impl TargetComparer {
     /// The forma with placeholders for the secrets that it leaves out; `None` if there are none. `targets` has the
     /// stored ones.
-    pub(super) async fn with_stored_credentials(
+    pub(crate) async fn with_stored_credentials(
         &self,
         clearance: &Clearance,
         project: &ProjectId,

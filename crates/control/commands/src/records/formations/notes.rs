@@ -9,7 +9,7 @@ use std::collections::HashMap;
 pub const NO_ECHO: &str = "***";
 
 /// The notes for a plan, with secret parameters masked.
-pub(super) fn notes(
+pub(crate) fn notes(
     template: &Template,
     supplied: &Supplied,
     desired: &Desired,

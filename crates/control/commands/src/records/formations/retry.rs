@@ -1,7 +1,7 @@
 //! The last deploy of a formation, if it has failed. A request without a template repeats it.
 
-use crate::records::formations::PendingDeploy;
 use super::notes::NO_ECHO;
+use crate::records::formations::PendingDeploy;
 use formwork_core_model::{Certainty, ErrorCode, Json, PlannedLeaf, Sealed, Step, Stored};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_engine::Ending;
@@ -14,13 +14,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailedDeploy {
     pub(crate) template: Sealed,
-    pub(super) origin: TemplateOrigin,
+    pub(crate) origin: TemplateOrigin,
     /// The parameters that were passed, as a formation records them: without the values of secret ones.
     parameters: JsonMap,
     /// Whether a secret has not reached its object.
     has_unsent_secret: bool,
     /// Whether it was canceled, and so may not be wanted.
-    pub(super) was_canceled: bool,
+    pub(crate) was_canceled: bool,
 }
 
 impl FailedDeploy {
@@ -41,7 +41,7 @@ impl FailedDeploy {
     ///
     /// # Errors
     /// `FORMATION_MISSING_PARAMETERS` if a default or a previous value would take the place of a secret that was passed.
-    pub(super) fn complete(&self, template: &Json, supplied: &mut Supplied) -> Result<(), ControlError> {
+    pub(crate) fn complete(&self, template: &Json, supplied: &mut Supplied) -> Result<(), ControlError> {
         let mut lost = Vec::new();
         for (name, value) in &self.parameters {
             if supplied.values.contains_key(name) {

@@ -1,0 +1,125 @@
+//! Plans a forma and assesses its plan, for a preview, a plan file, a review or a run.
+
+use super::ApplyForma;
+use super::snapshot::plan_snapshot;
+use super::unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
+use crate::formae::Formae;
+use crate::planning::local_files::LocalFiles;
+use crate::planning::lookups::PlannedOutputs;
+use crate::planning::notes;
+use crate::records::upstream;
+use crate::start::PlannedForma;
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_core_model::ProjectId;
+use formwork_deploy::assess::{AssessRequest, AssessedPlan};
+use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::shared::request::Intent;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+impl Formae {
+    /// The access request for applying formae in a project, regardless of the stack.
+    pub fn applying(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request("stacks:ApplyStack", project, "*")
+    }
+
+    /// The access request for planning formae in a project, regardless of the stack.
+    pub fn planning_formae(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request(PLAN, project, "*")
+    }
+
+    /// Plans a forma. Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn plan<'a>(
+        &'a self,
+        principal: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let Narrowed { request, unchanged } =
+                narrow(self, principal, &project, request, Intent::Preview).await?;
+            let request = &*request;
+            let clearance =
+                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            let preview =
+                self.assess_forma(clearance, &project, request, unchanged, Intent::Preview).await?.preview();
+            let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
+            Ok(PlannedForma {
+                lookups: request.forma.lookups.clone(),
+                composition: request.forma.composition(),
+                snapshot,
+                ..preview.shown.into()
+            })
+        })
+    }
+
+    /// Plans a merged forma as far as is needed to know its outputs. No guard sees that plan, since the formae
+    /// downstream are not part of it yet.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn plan_outputs<'a>(
+        &'a self,
+        principal: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<PlannedOutputs, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, request.project_id.as_ref())?;
+            let clearance =
+                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            self.projects.check_project_exists(&project).await?;
+            self.applies.planned_outputs(clearance, &project, request).await
+        })
+    }
+
+    /// Plans a forma, and assesses its plan. `unchanged` has the stacks that were [left out](narrow) of it.
+    pub(crate) async fn assess_forma<'a>(
+        &self,
+        clearance: &'a Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+        unchanged: Option<Box<UnchangedStacks>>,
+        intent: Intent,
+    ) -> Result<AssessedPlan<'a>, ControlError> {
+        self.projects.check_project_exists(project).await?;
+        let (mut prepared, mut checks) =
+            self.applies.prepare_with_rotations(clearance, project, request).await?;
+        prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
+        // The notes are the source lines and variables for the history. Only a run records the authors of
+        // policies.
+        match intent {
+            Intent::Preview => prepared.notes = notes::lines(&request.forma, &prepared.plan),
+            Intent::Save | Intent::Review => {
+                prepared.notes = notes::notes(&self.catalog, &request.forma, &prepared.plan).saved(clearance);
+                prepared.takes_decisions_later = true;
+            }
+            Intent::Run => {
+                prepared.notes = notes::notes(&self.catalog, &request.forma, &prepared.plan);
+                self.stacks.sign_policies(clearance, project, &mut prepared.records).await?;
+            }
+        }
+        if intent != Intent::Preview {
+            // The digests of files are no part of the plan's hash.
+            let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
+            Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
+            prepared.file_changes = self.applies.file_changes(project, request, &checks.warnings).await?;
+            Box::pin(upstream::catch_up(&self.stacks, &request.forma, request.mode, &mut prepared)).await?;
+            if prepared.plan.is_no_op() {
+                prepared.confirms = super::confirmed_parts::of(request, &prepared.plan);
+            }
+        }
+        if let Some(unchanged) = unchanged {
+            unchanged.add_to(&mut prepared, &mut checks, intent);
+        }
+        // If the request asks for a restore after a failure, prepare what that needs.
+        Box::pin(self.restorer.arm(clearance, &mut prepared, &request.options, intent)).await?;
+        let request = AssessRequest { clearance, options: &request.options, intent };
+        self.pipeline.assessor.assess(prepared, request, &checks).await
+    }
+}

@@ -1,0 +1,82 @@
+//! Checks a forma without planning it.
+
+use crate::formae::Formae;
+use crate::planning::validate::check_no_repetition;
+use formwork_access::authorise;
+use formwork_core_model::{ErrorCode, Mode, OnFailure, ProjectId, target_stack};
+use formwork_deploy::authorise::Purpose;
+use formwork_deploy::consult::root_validation::RootValidation;
+use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
+use formwork_services::host::is_limited;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+impl Formae {
+    /// Checks a forma against the schemas and rules of its types, without planning it. Terraform providers are started
+    /// only `with_providers`, for their own validation.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn check<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        forma: &'a Arc<Forma>,
+        with_providers: bool,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, project)?;
+            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
+            check_no_repetition(forma)?;
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let request = DesireRequest {
+                project: &project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            let desired = desired(forma, &request);
+            clearance.authorise_declared(&desired, &targets).await?;
+            self.validator.check_api_versions(forma, &targets).await?;
+            self.validator.check_valid(forma, &desired, &targets)?;
+            if !with_providers {
+                return Ok(());
+            }
+            let found = self.pipeline.consultant.ask_providers(&clearance, &desired).await?;
+            if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+        })
+    }
+
+    /// Runs `tofu validate` on the Terraform roots of a forma, and checks nothing else. A [limited](is_limited) caller may not
+    /// start their providers.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn validate_roots<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: &'a ProjectId,
+        forma: &'a Forma,
+    ) -> BoxFuture<'a, Result<RootValidation, ControlError>> {
+        Box::pin(async move {
+            if is_limited(principal) {
+                let message = "Only an admin can validate a root on a server. Run `formwork validate`, which does that locally.";
+                return Err(ControlError::new(ErrorCode::Forbidden, message));
+            }
+            let request = DesireRequest {
+                project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            let result = self.pipeline.consultant.validate_roots(&desired(forma, &request)).await;
+            if result.found.has_errors() {
+                Err(ControlError::invalid_template(&result.found))
+            } else {
+                Ok(result)
+            }
+        })
+    }
+}
