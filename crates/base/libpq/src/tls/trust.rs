@@ -84,7 +84,7 @@ impl Verifier {
             return Ok(false);
         };
         let (from, until) = certificate.validity().ok_or(CertificateError::BadEncoding)?;
-        match i64::try_from(now.as_secs()).unwrap_or(i64::MAX) {
+        match now.as_secs() {
             now if now < from => return Err(CertificateError::NotValidYet.into()),
             now if now > until => return Err(CertificateError::Expired.into()),
             _ => {}
@@ -102,7 +102,7 @@ impl Verifier {
             Some(
                 is_issuer
                     && fitting.any(|algorithm| {
-                        key.verify_signature(*algorithm, certificate.signed, certificate.signature).is_ok()
+                        key.verify_signature(*algorithm, &certificate.signed, certificate.signature).is_ok()
                     }),
             )
         };

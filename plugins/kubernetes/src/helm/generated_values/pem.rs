@@ -3,24 +3,16 @@
 use super::pattern::Pattern;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use jiff::civil::Date;
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Decode as _, Tag, TagNumber, Tagged as _};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// The tags of DER.
-const INTEGER: u8 = 0x02;
-const BITS: u8 = 0x03;
-const OCTETS: u8 = 0x04;
-const NAMES: [u8; 2] = [0x0c, 0x13];
-const SHORT_TIME: u8 = 0x17;
-const LONG_TIME: u8 = 0x18;
-const SEQUENCE: u8 = 0x30;
-const ISSUER_KEY_ID: u8 = 0x80;
-const HOST: u8 = 0x82;
-const ADDRESS: u8 = 0x87;
-/// The bit of a tag whose value consists of further values.
-const CONSTRUCTED: u8 = 0x20;
+const NAMES: [Tag; 2] = [Tag::Utf8String, Tag::PrintableString];
+const ISSUER_KEY_ID: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(0) };
+const HOST: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(2) };
+const ADDRESS: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(7) };
 /// The fewest bytes of a public key.
 const SHORTEST_KEY: usize = 32;
 /// The most levels of values that are read.
@@ -41,10 +33,10 @@ impl CertificateSubject {
         let blocks = blocks(text);
         let [certificate] = blocks.as_slice() else { return false };
         let values = values(certificate);
-        let tagged = |tags: &[u8]| -> Vec<&[u8]> {
-            values.iter().filter(|(tag, _)| tags.contains(tag)).map(|(_, value)| *value).collect()
+        let tagged = |tags: &[Tag]| -> Vec<&[u8]> {
+            values.iter().copied().filter(|value| tags.contains(&value.tag())).map(AnyRef::value).collect()
         };
-        let dates: Vec<Date> = values.iter().filter_map(|(tag, value)| date(*tag, value)).collect();
+        let days: Vec<i64> = values.iter().copied().filter_map(day).collect();
         let addresses = self.addresses.iter().filter_map(|address| match address.parse().ok()? {
             IpAddr::V4(address) => Some(address.octets().to_vec()),
             IpAddr::V6(address) => Some(address.octets().to_vec()),
@@ -53,7 +45,7 @@ impl CertificateSubject {
         (self.name.is_empty() || tagged(&NAMES).last() == Some(&self.name.as_bytes()))
             && tagged(&[HOST]).into_iter().eq(self.hosts.iter().map(String::as_bytes))
             && tagged(&[ADDRESS]).into_iter().map(<[u8]>::to_vec).eq(addresses)
-            && matches!(dates.as_slice(), [start, end] if i64::from((*end - *start).get_days()) == self.days)
+            && matches!(days.as_slice(), [start, end] if end - start == self.days)
     }
 }
 
@@ -82,11 +74,12 @@ impl Keys {
     /// Records the public keys, key ids and issuers' key ids of every PEM block in a text.
     pub(crate) fn add(&mut self, text: &str) {
         for block in blocks(text) {
-            for (tag, value) in values(&block) {
-                match (tag, value) {
-                    (INTEGER | BITS, key) if key.len() >= SHORTEST_KEY => self.own.insert(key.to_vec()),
-                    (OCTETS, [OCTETS, 20, id @ ..]) if id.len() == 20 => self.own.insert(id.to_vec()),
-                    (ISSUER_KEY_ID, id) => self.issuers.insert(id.to_vec()),
+            for value in values(&block) {
+                match (value.tag(), value.value()) {
+                    (Tag::Integer | Tag::BitString, key) if key.len() >= SHORTEST_KEY => self.own.insert(key.to_vec()),
+                    // A key's id is a string of 20 octets inside another string.
+                    (Tag::OctetString, [0x04, 20, id @ ..]) if id.len() == 20 => self.own.insert(id.to_vec()),
+                    (tag, id) if tag == ISSUER_KEY_ID => self.issuers.insert(id.to_vec()),
                     _ => false,
                 };
             }
@@ -109,52 +102,39 @@ fn blocks(text: &str) -> Vec<Vec<u8>> {
     text.split("-----BEGIN").skip(1).filter_map(decoded).collect()
 }
 
-/// The primitive values in DER, with their tags, in order. Extensions and public keys hold further DER in a string.
-fn values(der: &[u8]) -> Vec<(u8, &[u8])> {
+/// The primitive values in DER, in order. Extensions and public keys hold further DER in a string.
+fn values(bytes: &[u8]) -> Vec<AnyRef<'_>> {
     let mut found = Vec::new();
-    add_values(der, 0, &mut found);
+    add_values(bytes, 0, &mut found);
     found
 }
 
-/// Appends the primitive values in `der` to `found`, descending at most [`MAX_DEPTH`] levels.
-fn add_values<'d>(mut der: &'d [u8], depth: usize, found: &mut Vec<(u8, &'d [u8])>) {
+/// Appends the primitive values in `bytes` to `found`, descending at most [`MAX_DEPTH`] levels.
+fn add_values<'d>(mut bytes: &'d [u8], depth: usize, found: &mut Vec<AnyRef<'d>>) {
     if depth >= MAX_DEPTH {
         return;
     }
-    while let Some((tag, value, rest)) = split(der) {
-        der = rest;
-        let inner = if tag == BITS { value.get(1..).unwrap_or_default() } else { value };
-        let holds_der = [BITS, OCTETS].contains(&tag) && matches!(split(inner), Some((SEQUENCE, _, [])));
-        if tag & CONSTRUCTED != 0 || holds_der {
+    while let Ok((value, rest)) = AnyRef::from_der_partial(bytes) {
+        bytes = rest;
+        let tag = value.tag();
+        let inner = if tag == Tag::BitString { value.value().get(1..).unwrap_or_default() } else { value.value() };
+        let holds_der = matches!(tag, Tag::BitString | Tag::OctetString)
+            && AnyRef::from_der(inner).is_ok_and(|held| held.tag() == Tag::Sequence);
+        if tag.is_constructed() || holds_der {
             add_values(inner, depth + 1, found);
         } else {
-            found.push((tag, value));
+            found.push(value);
         }
     }
 }
 
-/// The tag and the bytes of the first value, and the bytes after it.
-fn split(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (tag, length, rest) = match der {
-        [tag, length @ 0..=0x7f, rest @ ..] | [tag, 0x81, length, rest @ ..] => {
-            (*tag, usize::from(*length), rest)
-        }
-        [tag, 0x82, high, low, rest @ ..] => (*tag, usize::from(u16::from_be_bytes([*high, *low])), rest),
-        _ => return None,
+/// The day of a time, counted from the epoch. Returns `None` for any other value.
+fn day(value: AnyRef<'_>) -> Option<i64> {
+    let time = match value.tag() {
+        Tag::UtcTime => value.decode_as::<UtcTime>().ok()?.to_unix_duration(),
+        _ => value.decode_as::<GeneralizedTime>().ok()?.to_unix_duration(),
     };
-    let (value, rest) = rest.split_at_checked(length)?;
-    Some((tag, value, rest))
-}
-
-/// Parses the date of a DER `UTCTime` or `GeneralizedTime`. Returns `None` for any other tag.
-fn date(tag: u8, value: &[u8]) -> Option<Date> {
-    let century = match tag {
-        SHORT_TIME => "20",
-        LONG_TIME => "",
-        _ => return None,
-    };
-    let text = format!("{century}{}", std::str::from_utf8(value).ok()?);
-    Date::new(text.get(..4)?.parse().ok()?, text.get(4..6)?.parse().ok()?, text.get(6..8)?.parse().ok()?).ok()
+    (time.as_secs() / 86_400).try_into().ok()
 }
 
 #[cfg(test)]
