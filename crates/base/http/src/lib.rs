@@ -11,6 +11,7 @@
 mod client;
 mod download;
 mod error;
+mod events;
 mod proxy;
 mod tls;
 mod url;
@@ -19,6 +20,7 @@ mod verify;
 pub use client::{Body, Client, Limits, Request};
 pub use download::{DownloadError, DownloadFailure, MAX_REDIRECTS};
 pub use error::{ConnectionError, Error, with_causes};
+pub use events::{Event, EventParser};
 pub use proxy::{Proxies, ProxyError};
 pub use reqwest::{Method, StatusCode, Url, header};
 pub use tls::{Roots, RootsError};

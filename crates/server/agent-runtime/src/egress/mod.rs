@@ -1,9 +1,6 @@
 //! Outbound requests. A URL from a deployed resource must resolve to public addresses, unless the operator allows it.
 
-mod events;
 mod rule;
-
-pub(crate) use events::Events;
 
 use crate::{Code, Error, Result};
 use bytes::Bytes;

@@ -2,12 +2,13 @@
 //! stream.
 
 use super::protocols::{Decoder, Draft, error_message};
-use crate::egress::{self, Arriving, Events, HttpResponse, Outbound};
+use crate::egress::{self, Arriving, HttpResponse, Outbound};
 use crate::{Code, Error, Result, Runtime};
 use aws_smithy_eventstream::frame::{DecodedFrame, MessageFrameDecoder};
 use aws_smithy_eventstream::smithy::parse_response_headers;
 use bytes::BytesMut;
 use formwork_http::header::CONTENT_TYPE;
+use formwork_http::{Event, EventParser};
 use formwork_model::Json;
 use formwork_secret::Redactor;
 use serde_json::json;
@@ -51,9 +52,9 @@ impl Exchange<'_> {
 
     /// Feeds server-sent events to the decoder, until `[DONE]` or the end of the body.
     async fn read_events(&mut self, mut arriving: Arriving) -> Result<()> {
-        let mut events = Events::default();
+        let mut events = EventParser::default();
         while let Some(piece) = arriving.next().await? {
-            for data in events.feed(&piece) {
+            for Event { data, .. } in events.feed(&piece) {
                 if data == "[DONE]" {
                     return Ok(());
                 }

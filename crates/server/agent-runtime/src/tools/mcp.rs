@@ -4,11 +4,11 @@
 use super::definition::Definition;
 use super::mcp_result::McpResult;
 use super::{Arguments, Scope, http};
-use crate::egress::{self, Arriving, Egress, Events, Outbound};
+use crate::egress::{self, Arriving, Egress, Outbound};
 use crate::models::ToolSpec;
 use crate::{Code, Error, Result};
 use formwork_http::header::HeaderMap;
-use formwork_http::{Method, Url};
+use formwork_http::{Event, EventParser, Method, Url};
 use formwork_model::Json;
 use formwork_secret::Redactor;
 use parking_lot::Mutex;
@@ -73,7 +73,7 @@ impl Link {
         if message.get("method").is_none() || message.get("id").is_none() {
             return Ok(());
         }
-        let mut events = Events::default();
+        let mut events = EventParser::default();
         let mut responded = self.read(arriving, &mut events, message, inbox).await;
         let mut failures = 0;
         let mut shortest = SHORTEST_PAUSE;
@@ -133,7 +133,7 @@ impl Link {
     async fn read(
         &self,
         mut arriving: Arriving,
-        events: &mut Events,
+        events: &mut EventParser,
         request: &Json,
         inbox: &mpsc::Sender<ServerJsonRpcMessage>,
     ) -> Result<bool> {
@@ -141,7 +141,7 @@ impl Link {
             return self.pass(&arriving.whole().await?.body, request, inbox).await;
         }
         while let Some(piece) = arriving.next().await? {
-            for data in events.feed(&piece) {
+            for Event { data, .. } in events.feed(&piece) {
                 if self.pass(data.as_bytes(), request, inbox).await? {
                     return Ok(true);
                 }

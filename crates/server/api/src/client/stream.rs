@@ -3,6 +3,7 @@
 use super::call::{collect, parse_response, with_time_limit};
 use super::{AnswerBody, Client, ClientError, HttpMethod, TransportError, encode};
 use crate::{OperationEnd, OperationEvent, WaitingFor};
+use formwork_http::{Event, EventParser};
 use formwork_rules::Backoff;
 use http_body_util::BodyExt;
 use hyper::header::{ACCEPT, HeaderName};
@@ -95,8 +96,8 @@ impl Events {
     pub async fn next(&mut self) -> Result<Option<String>, TransportError> {
         let Connection { body, parser } = &mut self.connection;
         loop {
-            if let Some(data) = std::iter::from_fn(|| parser.next_frame()).find_map(|frame| frame.data) {
-                return Ok(Some(data));
+            if let Some(event) = parser.complete.pop_front() {
+                return Ok(Some(event.data));
             }
             let frame = tokio::time::timeout(SILENCE, body.frame()).await;
             let Some(frame) = frame.map_err(|_| TransportError::Timeout { after: SILENCE })? else {
@@ -155,8 +156,8 @@ impl OperationStream {
             none => none.insert(open(&self.client, &self.operation, self.after).await?),
         };
         loop {
-            while let Some(frame) = connection.parser.next_frame() {
-                let Some(item) = frame.item()? else { continue };
+            while let Some(event) = connection.parser.complete.pop_front() {
+                let Some(item) = stream_item(&event)? else { continue };
                 match &item {
                     // Skip the events that the server sends again after a reconnect.
                     StreamItem::Event(event) if event.sequence <= self.after => continue,
@@ -228,88 +229,31 @@ async fn into_event_stream(
     Ok(Connection { body: response.into_body(), parser: Parser::default() })
 }
 
-/// Splits a stream of bytes into server-sent events.
+/// The events that have arrived, and the one that is arriving.
 #[derive(Debug, Default)]
 struct Parser {
-    line: Vec<u8>,
-    frame: Frame,
-    size: usize,
-    complete: VecDeque<Frame>,
-    after_return: bool,
-}
-
-/// One server-sent event.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Frame {
-    event: String,
-    data: Option<String>,
+    events: EventParser,
+    complete: VecDeque<Event>,
 }
 
 impl Parser {
-    /// Consumes received bytes. Lines may end with LF, CR or CRLF, and an event has a size limit.
+    /// Consumes received bytes. An event has a size limit.
     fn push(&mut self, bytes: &[u8]) -> Result<(), TransportError> {
-        for &byte in bytes {
-            let after_return = std::mem::take(&mut self.after_return);
-            match byte {
-                b'\n' if after_return => {}
-                b'\n' => self.end_line()?,
-                b'\r' => {
-                    self.after_return = true;
-                    self.end_line()?;
-                }
-                byte => {
-                    self.size += 1;
-                    if self.size > MAX_FRAME {
-                        return Err(TransportError::Stream);
-                    }
-                    self.line.push(byte);
-                }
-            }
+        self.complete.extend(self.events.feed(bytes));
+        if self.events.pending_bytes() > MAX_FRAME {
+            return Err(TransportError::Stream);
         }
         Ok(())
-    }
-
-    /// Adds the finished line to the current event. An empty line completes the event.
-    fn end_line(&mut self) -> Result<(), TransportError> {
-        let line = std::mem::take(&mut self.line);
-        if line.is_empty() {
-            self.size = 0;
-            self.complete.push_back(std::mem::take(&mut self.frame));
-            return Ok(());
-        }
-        let line = std::str::from_utf8(&line).map_err(|_| TransportError::Stream)?;
-        let (field, value) = line.split_once(':').unwrap_or((line, ""));
-        let value = value.strip_prefix(' ').unwrap_or(value);
-        match field {
-            "event" => value.clone_into(&mut self.frame.event),
-            "data" => match &mut self.frame.data {
-                Some(data) => {
-                    data.push('\n');
-                    data.push_str(value);
-                }
-                none => *none = Some(value.to_owned()),
-            },
-            // `id` is repeated in the data, a comment has an empty field name, and no other field is used.
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn next_frame(&mut self) -> Option<Frame> {
-        self.complete.pop_front()
     }
 }
 
-impl Frame {
-    /// Decodes the event. `None` if it has no data, or is of an unknown kind.
-    fn item(&self) -> Result<Option<StreamItem>, TransportError> {
-        let Some(data) = &self.data else { return Ok(None) };
-        match self.event.as_str() {
-            "" | "message" => decoded(data).map(StreamItem::Event).map(Some),
-            "waiting" => decoded(data).map(StreamItem::Waiting).map(Some),
-            "end" => decoded(data).map(StreamItem::End).map(Some),
-            _ => Ok(None),
-        }
+/// Decodes an event of an operation's stream. `None` if it is of an unknown kind.
+fn stream_item(Event { name, data }: &Event) -> Result<Option<StreamItem>, TransportError> {
+    match name.as_str() {
+        "" | "message" => decoded(data).map(StreamItem::Event).map(Some),
+        "waiting" => decoded(data).map(StreamItem::Waiting).map(Some),
+        "end" => decoded(data).map(StreamItem::End).map(Some),
+        _ => Ok(None),
     }
 }
 
@@ -321,16 +265,16 @@ fn decoded<T: DeserializeOwned>(data: &str) -> Result<T, TransportError> {
 mod tests {
     use super::*;
 
-    fn frames(chunks: &[&str]) -> Vec<Frame> {
+    fn frames(chunks: &[&str]) -> Vec<Event> {
         let mut parser = Parser::default();
         for chunk in chunks {
             parser.push(chunk.as_bytes()).expect("well formed");
         }
-        std::iter::from_fn(|| parser.next_frame()).filter(|frame| *frame != Frame::default()).collect()
+        parser.complete.into()
     }
 
-    fn frame(event: &str, data: &str) -> Frame {
-        Frame { event: event.to_owned(), data: Some(data.to_owned()) }
+    fn frame(event: &str, data: &str) -> Event {
+        Event { name: event.to_owned(), data: data.to_owned() }
     }
 
     #[test]
@@ -357,7 +301,7 @@ mod tests {
 
     #[test]
     fn unknown_kinds_are_passed_over_and_broken_data_is_an_error() {
-        assert!(matches!(frame("news", "{}").item(), Ok(None)));
-        assert!(matches!(frame("end", "{}").item(), Err(TransportError::Stream)));
+        assert!(matches!(stream_item(&frame("news", "{}")), Ok(None)));
+        assert!(matches!(stream_item(&frame("end", "{}")), Err(TransportError::Stream)));
     }
 }

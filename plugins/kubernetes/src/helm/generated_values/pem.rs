@@ -76,7 +76,9 @@ impl Keys {
         for block in blocks(text) {
             for value in values(&block) {
                 match (value.tag(), value.value()) {
-                    (Tag::Integer | Tag::BitString, key) if key.len() >= SHORTEST_KEY => self.own.insert(key.to_vec()),
+                    (Tag::Integer | Tag::BitString, key) if key.len() >= SHORTEST_KEY => {
+                        self.own.insert(key.to_vec())
+                    }
                     // A key's id is a string of 20 octets inside another string.
                     (Tag::OctetString, [0x04, 20, id @ ..]) if id.len() == 20 => self.own.insert(id.to_vec()),
                     (tag, id) if tag == ISSUER_KEY_ID => self.issuers.insert(id.to_vec()),
@@ -117,7 +119,8 @@ fn add_values<'d>(mut bytes: &'d [u8], depth: usize, found: &mut Vec<AnyRef<'d>>
     while let Ok((value, rest)) = AnyRef::from_der_partial(bytes) {
         bytes = rest;
         let tag = value.tag();
-        let inner = if tag == Tag::BitString { value.value().get(1..).unwrap_or_default() } else { value.value() };
+        let inner =
+            if tag == Tag::BitString { value.value().get(1..).unwrap_or_default() } else { value.value() };
         let holds_der = matches!(tag, Tag::BitString | Tag::OctetString)
             && AnyRef::from_der(inner).is_ok_and(|held| held.tag() == Tag::Sequence);
         if tag.is_constructed() || holds_der {
