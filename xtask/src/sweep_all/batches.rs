@@ -48,6 +48,10 @@ const TESTS: [Test; 10] = [
     Test { filter: "extract::random::", size_variable: "FORMWORK_SCHEMAS", size: 500 },
 ];
 
+/// Filters for the property tests of the planner, the store and `extract`.
+const PROPERTY_TESTS: [&str; 4] =
+    ["properties::", "nested_hints::", "agree_on_every_history", "extract::random_"];
+
 /// One run of `cargo xtask`. It is displayed as the command that repeats it.
 #[derive(Debug)]
 pub(super) struct Batch {
@@ -100,6 +104,9 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
         vec![("FORMWORK_SIGKILL_SEED", (2 * round + 1).to_string())],
     ));
     batches.push(Batch::test("cli::network::", vec![("NETWORK_SEED", (round + 1).to_string())]));
+    for filter in PROPERTY_TESTS {
+        batches.push(Batch::test(filter, vec![("PROPTEST_RNG_SEED", (round + 1).to_string())]));
+    }
     for Sweep { words, size } in SWEEPS {
         batches.push(Batch::sweep(&format!("{words} {size} --seed {}", first_seed(size))));
     }

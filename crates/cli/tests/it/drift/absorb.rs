@@ -45,9 +45,11 @@ fn drift_is_shown_with_its_time_and_its_line() {
     golden!("drift_of_all", world.home.run(&["drift", "--detailed-exitcode"]).exits(10).stderr);
     let first_seen = || {
         world.home.run(&["sync"]).ok();
-        world.home.json(&["drift", "net"])["resources"][0]["first_seen_at"].clone()
+        let time = world.home.json(&["drift", "net"])["resources"][0]["first_seen_at"].clone();
+        time.as_str().expect("a time").parse::<jiff::Timestamp>().expect("a time")
     };
-    assert_eq!(first_seen(), first_seen());
+    let before = first_seen();
+    assert_eq!(first_seen(), before);
     golden!("drift_as_diff", world.home.run(&["drift", "net", "--diff", "--file", "main.pkl"]).ok().stderr);
 }
 

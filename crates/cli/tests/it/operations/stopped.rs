@@ -20,6 +20,25 @@ fn command(world: &World, line: &str) -> Command {
     world.home.command(&line.split(' ').collect::<Vec<_>>())
 }
 
+/// The command, started by a program such as `nohup`.
+fn wrapped(world: &World, wrapper: &[&str], command: &Command) -> Command {
+    let mut outer = Command::new(wrapper[0]);
+    outer.args(&wrapper[1..]).arg(command.get_program()).args(command.get_args());
+    outer.current_dir(world.home.path()).env_clear();
+    outer.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    outer.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    outer
+}
+
+/// Under `nohup`, the tests would pass an ignored SIGHUP on to the command. Only GNU's `env` can reset it.
+fn with_hangups(world: &World, command: Command) -> Command {
+    if cfg!(target_os = "linux") {
+        wrapped(world, &["env", "--default-signal=HUP"], &command)
+    } else {
+        command
+    }
+}
+
 fn run(world: &World, line: &str) -> Ran {
     finish(command(world, line).spawn().expect("it starts"))
 }
@@ -63,7 +82,7 @@ fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
     for stop in [Signal::TERM, Signal::HUP] {
         run(&world, "apply net.pkl --environment prod --yes").ok();
         let destroy = command(&world, "destroy net.pkl --environment prod --yes");
-        let child = stalled(&world, before(Operation::Delete), destroy);
+        let child = stalled(&world, before(Operation::Delete), with_hangups(&world, destroy));
         signal(&child, stop);
         wait_for("the cancel", || {
             let listed = run(&world, "command list --output-consumer machine").ok().json();
@@ -75,11 +94,7 @@ fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
     }
 
     let apply = command(&world, "apply net.pkl --environment prod --yes");
-    let mut nohup = Command::new("nohup");
-    nohup.arg(apply.get_program()).args(apply.get_args()).current_dir(world.home.path()).env_clear();
-    nohup.envs(apply.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    nohup.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let child = stalled(&world, before(Operation::Create), nohup);
+    let child = stalled(&world, before(Operation::Create), wrapped(&world, &["nohup"], &apply));
     signal(&child, Signal::HUP);
     release(&world);
     finish(child).ok();

@@ -404,7 +404,6 @@ fn what_is_undeclared_and_seen_as_null_is_already_gone() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn what_is_absorbed_is_already_there(sent in value(), seen in value()) {

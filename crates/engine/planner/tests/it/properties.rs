@@ -8,7 +8,6 @@ use common::notation::Written;
 use formwork_core_model::{Action, Json, Plan, RowRef, Step};
 use formwork_planner::PlanOutput;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -109,7 +108,7 @@ fn shape(plan: &Plan) -> BTreeMap<String, Vec<String>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(300) })]
+    #![proptest_config(ProptestConfig::with_cases(300))]
 
     /// INV-10.
     #[test]

@@ -20,13 +20,7 @@ use serde_json::json;
 use world::{World, reference, resource};
 
 fn config() -> ProptestConfig {
-    ProptestConfig {
-        rng_seed: prop::test_runner::RngSeed::Fixed(8),
-        cases: 12,
-        failure_persistence: None,
-        max_shrink_iters: 60,
-        ..ProptestConfig::default()
-    }
+    ProptestConfig { cases: 12, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() }
 }
 
 /// Asserts that a package's own forma survives a round trip in each layout.
