@@ -9,7 +9,7 @@ use formwork_access::stacks::{APPLY, DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::destroy::{DestroyForma, DestroySelector};
 use formwork_commands::formae::Formae;
-use formwork_commands::planning::command::Command;
+use formwork_commands::planning::options::PlanOptions;
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner};
 use formwork_commands::records::FormaStacks;
 use formwork_commands::records::stacks::StackRecord;
@@ -20,7 +20,7 @@ use formwork_core_model::{
     Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
     Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp,
 };
-use formwork_deploy::assess::AssessRequest;
+use formwork_deploy::assess::{AssessRequest, PlannedCommand};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
@@ -326,7 +326,12 @@ impl Redeclarer {
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         input.sources.add(made_from);
         self.planner.load(clearance, &mut input).await?;
-        let planned = self.planner.plan_desired(clearance, input, Command::Policy).await?;
+        let options = PlanOptions {
+            for_guards: PlannedCommand::Policy,
+            is_unattended: true,
+            ..PlanOptions::automatic()
+        };
+        let planned = self.planner.plan_desired(clearance, input, options).await?;
         let (prepared, checks) = self.planner.prepare(clearance, planned, Vec::new()).await?;
         let request = AssessRequest { clearance, options: &RequestOptions::default(), intent: Intent::Run };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;

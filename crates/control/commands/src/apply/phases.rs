@@ -6,13 +6,13 @@ use super::patch::PatchCompleter;
 use super::stack_alias::{self, StackRename, StackRenamer};
 use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
 use crate::planning::checks::CommandChecks;
-use crate::planning::command::{Apply, Command};
 use crate::planning::common::admit_declarations;
 use crate::planning::desired_state::{OpenPlan, PlannedState};
 use crate::planning::generators::RotationFinder;
 use crate::planning::generators::due::RotationChoice;
 use crate::planning::left_behind::LeftoverFinder;
 use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
+use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::stored_variables::StoredVariables;
 use crate::planning::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
 use crate::planning::validate::{self, FormaValidator};
@@ -28,6 +28,7 @@ use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
     ProjectId, Row, StackId, is_target_stack, target_stack,
 };
+use formwork_deploy::assess::PlannedCommand;
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consultation;
 use formwork_deploy::import::import_calls::Instances;
@@ -89,14 +90,14 @@ struct Completed {
 }
 
 /// A plan whose steps are final.
-struct Planned<'a> {
-    state: PlannedState<'a>,
+struct Planned {
+    state: PlannedState,
     findings: Findings,
 }
 
 /// A plan with its changes to the records of stacks and policies.
-struct Recorded<'a> {
-    state: PlannedState<'a>,
+struct Recorded {
+    state: PlannedState,
     records: Vec<ObjectWrite>,
     warnings: Vec<Diagnostic>,
 }
@@ -318,21 +319,20 @@ impl ApplyPlanner {
     }
 
     /// Plans the steps of the declared resources.
-    async fn first_plan<'a>(
+    async fn first_plan(
         &self,
         clearance: &Clearance,
-        selected: &Selected<'a>,
+        selected: &Selected<'_>,
         mut input: FormaPlanInput,
         findings: &mut Findings,
-    ) -> Result<(OpenPlan<'a>, PlanOutput), ControlError> {
+    ) -> Result<(OpenPlan, PlanOutput), ControlError> {
         let Selected { whole, request, .. } = selected;
         input.watched = lookups::watched_references(&whole.forma);
         if whole.mode == Mode::Reconcile && !whole.options.force {
             let keeping = kept_patches::keep(&self.planner, clearance, &whole.forma, &mut input);
             findings.warnings.extend(Box::pin(keeping).await);
         }
-        let apply = Apply { request: whole, selected: Arc::clone(&request.forma) };
-        let mut open = self.planner.begin_plan(clearance, input, Command::Apply(apply)).await?;
+        let mut open = self.planner.begin_plan(clearance, input, plan_options(whole, &request.forma)).await?;
         let first =
             Box::pin(self.plan_declared(clearance, &mut open.input, &request.forma, &findings.replacements))
                 .await?;
@@ -340,12 +340,12 @@ impl ApplyPlanner {
     }
 
     /// Plans the steps, and rejects a plan that contradicts the forma's imports, lookups or outputs.
-    async fn plan<'a>(
+    async fn plan(
         &self,
         clearance: &Clearance,
-        selected: &Selected<'a>,
+        selected: &Selected<'_>,
         completed: Completed,
-    ) -> Result<Planned<'a>, ControlError> {
+    ) -> Result<Planned, ControlError> {
         let Selected { whole, request, .. } = selected;
         let Completed { input, mut findings } = completed;
         let (open, first) = Box::pin(self.first_plan(clearance, selected, input, &mut findings)).await?;
@@ -374,12 +374,12 @@ impl ApplyPlanner {
     }
 
     /// Adds the changes to the records of stacks and policies, which have no steps, and the warnings about stacks.
-    async fn record<'a>(
+    async fn record(
         &self,
         clearance: &Clearance,
         selected: &Selected<'_>,
-        planned: Planned<'a>,
-    ) -> Result<Recorded<'a>, ControlError> {
+        planned: Planned,
+    ) -> Result<Recorded, ControlError> {
         let Selected { project, whole, request, renames } = selected;
         let Planned { mut state, findings } = planned;
         let Findings { stacks, doubtful, mut warnings, .. } = findings;
@@ -409,12 +409,12 @@ impl ApplyPlanner {
     }
 
     /// Fixes the plan's hash, and gives it the inputs of the guards.
-    async fn prepare<'a>(
-        &'a self,
+    async fn prepare(
+        &self,
         clearance: &Clearance,
         whole: &ApplyForma,
-        recorded: Recorded<'a>,
-    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        recorded: Recorded,
+    ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let Recorded { state, records, warnings } = recorded;
         let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &state.consent, &state.input.desired);
         let (prepared, checks) = self.planner.prepare(clearance, state, warnings).await?;
@@ -527,6 +527,27 @@ impl ApplyPlanner {
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         self.planner.load(clearance, input).await?;
         self.planner.consulted_plan(clearance, input).await
+    }
+}
+
+/// The options with which an apply is planned. `selected` is the part of its forma that `--only` selects, or all of it.
+fn plan_options(whole: &ApplyForma, selected: &Forma) -> PlanOptions {
+    let forma = &whole.forma;
+    let keeps_drift = forma.selection.keep_drift && !whole.options.force;
+    let path_at = |at: usize| forma.resources[at].path.clone();
+    PlanOptions {
+        for_guards: PlannedCommand::Apply,
+        forma: Arc::clone(forma),
+        mode: Some(whole.mode),
+        reconciled: if whole.mode == Mode::Reconcile { stack_labels(selected) } else { BTreeSet::new() },
+        dependents: Dependents::NeedFlagUnlessBound,
+        on_failure: whole.on_failure,
+        confirms_kept_deletes: true,
+        keeps_drift_except: keeps_drift
+            .then(|| selection::forced_by_name(forma).into_iter().map(path_at).collect()),
+        reports_reads: true,
+        records_files: false,
+        ..PlanOptions::default()
     }
 }
 

@@ -1,29 +1,25 @@
 //! The parts of the guards that need a command's source, or the records of stacks.
 
 use super::FormaPlanner;
-use super::command::Command;
-use super::drift::{drift_error, rollback_drift_error, rotation_drift_error};
+use super::drift::drift_error;
+use super::options::PlanOptions;
 use super::shared_targets::shared_targets;
 use super::takeovers::{Confirmation, unconfirmed_deletes};
+use crate::records::stacks::NamedStack;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
-use crate::records::stacks::{NamedStack, stack_labels};
 use async_trait::async_trait;
 use formwork_core_model::{Action, Diagnostic, Mode, Plan, RowId, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{FrontEndChecks, GuardContext, PlannedCommand};
 use formwork_deploy::shared::steps::stack_name;
-use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
-
-const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack changes its environment";
 
 /// The checks of a planned desired state that its guards call.
 pub struct CommandChecks<'a> {
     pub(crate) planner: &'a FormaPlanner,
-    pub(super) command: Command<'a>,
-    pub(super) for_guards: PlannedCommand,
+    pub(super) options: PlanOptions,
     /// The warnings of planning.
     pub(crate) warnings: Vec<Diagnostic>,
     /// The rows that an earlier undo has marked.
@@ -33,7 +29,7 @@ pub struct CommandChecks<'a> {
 #[async_trait]
 impl FrontEndChecks for CommandChecks<'_> {
     fn command(&self) -> &PlannedCommand {
-        &self.for_guards
+        &self.options.for_guards
     }
 
     async fn check_request(
@@ -50,15 +46,12 @@ impl FrontEndChecks for CommandChecks<'_> {
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        if !self.command.choices().checks_environments {
+        if !self.options.checks_environments {
             return Ok(());
         }
         let plan = context.plan;
         // Only the project and the environment count for a stack outside a merged forma, so any file of that project will do.
-        let part = match &self.command {
-            Command::Apply(apply) => apply.request.forma.parts.iter().min_by_key(|part| part.owner.is_some()),
-            _ => None,
-        };
+        let part = self.options.forma.parts.iter().min_by_key(|part| part.owner.is_some());
         let origin = Origin::of(context.options).of_part(part);
         let stacks = &self.planner.stacks;
         let reached = stacks.stacks_labelled(&plan.project, &self.reached_stacks(context)).await?;
@@ -74,10 +67,7 @@ impl FrontEndChecks for CommandChecks<'_> {
             shared_targets(&*self.planner.reader, &self.planner.catalog, context.clearance, &origin, plan)
                 .await?;
         // A patch replaces only the objects that it names.
-        let reconciled = match &self.command {
-            Command::Apply(apply) if apply.request.mode == Mode::Reconcile => Some(&*apply.request.forma),
-            _ => None,
-        };
+        let reconciled = (self.options.mode == Some(Mode::Reconcile)).then_some(&*self.options.forma);
         let of_deletes = match of_stacks {
             Ok(warnings) => check_plan_deletes(stacks, context, reconciled).await.map(|()| warnings),
             refused => refused,
@@ -86,10 +76,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             match result {
                 Ok(warnings) => assessment.warn(warnings),
                 Err(mut error) => {
-                    // The usual hint leads to the other environment, where the rotation is refused for this one.
-                    if matches!(self.command, Command::Rotate(_)) {
+                    if let Some(hint) = self.options.environment_hint {
                         for diagnostic in &mut error.diagnostics {
-                            diagnostic.hint = Some(ROTATE_ELSEWHERE.to_owned());
+                            diagnostic.hint = Some(hint.to_owned());
                         }
                     }
                     assessment.refuse(RefusalKind::Invalid, error);
@@ -100,23 +89,19 @@ impl FrontEndChecks for CommandChecks<'_> {
     }
 
     fn drift_error(&self, context: &GuardContext<'_>, unforced: &[&Overwrite]) -> ControlError {
-        match &self.command {
-            Command::Apply(apply) => drift_error(&apply.request.forma, context.prepared, unforced),
-            Command::RollBack(_) => rollback_drift_error(context, unforced),
-            Command::Rotate(request) => rotation_drift_error(request, unforced),
-            Command::Restore(_) | Command::Policy => {
-                drift_error(&Forma::default(), context.prepared, unforced)
-            }
+        match &self.options.drift_error {
+            Some(own_error) => own_error(context, unforced),
+            None => drift_error(&self.options.forma, context.prepared, unforced),
         }
     }
 
-    /// Refuses an apply that deletes an object which an undo has kept.
+    /// Refuses a plan that deletes an object which an undo has kept.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        if !matches!(self.command, Command::Apply(_)) {
+        if !self.options.confirms_kept_deletes {
             return Ok(());
         }
         if let Some(error) =
@@ -129,18 +114,13 @@ impl FrontEndChecks for CommandChecks<'_> {
 }
 
 impl CommandChecks<'_> {
-    /// The stacks that the plan cascades to or moves resources out of. Those that an apply reconciles are left out, since
+    /// The stacks that the plan cascades to or moves resources out of. Those that its source reconciles are left out, since
     /// they were checked by name.
     fn reached_stacks(&self, context: &GuardContext<'_>) -> BTreeSet<String> {
         let sources = context.plan.steps.iter().filter_map(|step| step.move_source()?.stack);
         let mut labels: BTreeSet<String> = sources.map(str::to_owned).collect();
         labels.extend(context.cascaded().iter().map(|change| change.stack.to_owned()));
-        match &self.command {
-            Command::Apply(apply) if apply.request.mode == Mode::Reconcile && !labels.is_empty() => {
-                &labels - &stack_labels(&apply.selected)
-            }
-            _ => labels,
-        }
+        &labels - &self.options.reconciled
     }
 }
 

@@ -1,16 +1,15 @@
 //! The one path from a desired state to a plan that can be assessed.
 //!
-//! A command builds and loads a [`FormaPlanInput`], and calls [`plan_desired`](FormaPlanner::plan_desired). It may then
+//! A verb builds and loads a [`FormaPlanInput`], and calls [`plan_desired`](FormaPlanner::plan_desired). It may then
 //! add its records to the result, which [`prepare`](FormaPlanner::prepare) gives the inputs of the guards.
 //!
-//! A command that changes its declarations in view of the first plan makes that plan itself, between
+//! A verb that changes its declarations in view of the first plan makes that plan itself, between
 //! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
 use super::checks::CommandChecks;
-use super::command::{Apply, Command, Dependents};
 use super::kept_drift::KeptDrift;
 use super::local_files::LocalFiles;
-use super::selection::forced_by_name;
+use super::options::{Dependents, PlanOptions};
 use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
 use crate::records::misspelt_stacks::StackLabels;
 use formwork_core_model::{
@@ -22,7 +21,6 @@ use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::prepare::kept_parts::has_kept_parts;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
-use formwork_forma_model::Forma;
 use formwork_identity::Principal;
 use formwork_planner::{PlanOutput, matched_rows, plan};
 use formwork_services::error::ControlError;
@@ -31,17 +29,17 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 
 /// The complete plan of a desired state, whose hash is not fixed yet.
-pub struct PlannedState<'a> {
+pub struct PlannedState {
     pub(crate) input: FormaPlanInput,
     pub(crate) output: PlanOutput,
     pub(crate) consent: OverwriteConsent,
-    command: Command<'a>,
+    options: PlanOptions,
 }
 
 /// An input that is ready for its first plan.
-pub(crate) struct OpenPlan<'a> {
+pub(crate) struct OpenPlan {
     pub(crate) input: FormaPlanInput,
-    command: Command<'a>,
+    options: PlanOptions,
     kept: KeptDrift,
     stage: Stage,
 }
@@ -51,15 +49,15 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`; `PLAN_OUTDATED` if a row changes from which a declaration was rebuilt.
-    pub fn plan_desired<'s, 'a: 's>(
+    pub fn plan_desired<'s>(
         &'s self,
         clearance: &'s Clearance,
         input: FormaPlanInput,
-        command: Command<'a>,
-    ) -> BoxFuture<'s, Result<PlannedState<'a>, ControlError>> {
+        options: PlanOptions,
+    ) -> BoxFuture<'s, Result<PlannedState, ControlError>> {
         Box::pin(async move {
-            let mut open = self.begin_plan(clearance, input, command).await?;
-            let first = if open.command.choices().is_unattended {
+            let mut open = self.begin_plan(clearance, input, options).await?;
+            let first = if open.options.is_unattended {
                 Box::pin(self.plan_restorable(clearance, &mut open.input)).await?
             } else {
                 self.consulted_plan(clearance, &mut open.input).await?
@@ -68,15 +66,15 @@ impl FormaPlanner {
         })
     }
 
-    /// Gives a loaded input the safeguards, the parts of secrets and the drift that its command keeps.
-    pub(crate) async fn begin_plan<'a>(
+    /// Gives a loaded input the safeguards, the parts of secrets and the drift that its options keep.
+    pub(crate) async fn begin_plan(
         &self,
         clearance: &Clearance,
         mut input: FormaPlanInput,
-        command: Command<'a>,
-    ) -> Result<OpenPlan<'a>, ControlError> {
+        mut options: PlanOptions,
+    ) -> Result<OpenPlan, ControlError> {
         let stage = Stage::for_desired("plan", &input.desired);
-        if command.choices().keeps_safeguards {
+        if options.keeps_safeguards {
             let matched = matched_rows(&input.request(self));
             keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
         }
@@ -86,45 +84,28 @@ impl FormaPlanner {
                 self.pipeline.preparer.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
             input.sources.add(used);
         }
-        let kept = match &command {
-            Command::Apply(Apply { request, .. })
-                if request.forma.selection.keep_drift && !request.options.force =>
-            {
-                let forma = &request.forma;
-                let forced =
-                    forced_by_name(forma).into_iter().map(|at| forma.resources[at].path.clone()).collect();
-                Box::pin(self.keep_drift(clearance, forma, forced, &mut input)).await?
-            }
-            Command::RollBack(request) if request.options.keeps_drift && !request.options.force => {
-                let mut forma = Forma::default();
-                forma.selection.force.clone_from(&request.force);
-                let forced = forced::named_paths(&input.desired, &request.force);
-                Box::pin(self.keep_drift(clearance, &forma, forced, &mut input)).await?
-            }
-            _ => KeptDrift::default(),
+        let kept = match options.keeps_drift_except.take() {
+            Some(forced) => Box::pin(self.keep_drift(clearance, &options.forma, forced, &mut input)).await?,
+            None => KeptDrift::default(),
         };
-        Ok(OpenPlan { input, command, kept, stage })
+        Ok(OpenPlan { input, options, kept, stage })
     }
 
     /// Adds the dependents to the first plan of an input, and has plugins validate the declarations that it sends.
-    pub(crate) async fn finish_plan<'a>(
+    pub(crate) async fn finish_plan(
         &self,
         clearance: &Clearance,
-        open: OpenPlan<'a>,
+        open: OpenPlan,
         mut output: PlanOutput,
-    ) -> Result<PlannedState<'a>, ControlError> {
-        let OpenPlan { mut input, command, kept, stage: _stage } = open;
-        if command.choices().dependents != Dependents::Stay {
-            let on_failure = match &command {
-                Command::Apply(apply) => apply.request.on_failure,
-                _ => OnFailure::Continue,
-            };
-            output = self.with_cascade(clearance, &mut input, output, on_failure).await?;
+    ) -> Result<PlannedState, ControlError> {
+        let OpenPlan { mut input, options, kept, stage: _stage } = open;
+        if options.dependents != Dependents::Stay {
+            output = self.with_cascade(clearance, &mut input, output, options.on_failure).await?;
         }
         output.warnings.extend(kept.into_warnings(&output.plan)?);
         self.check_accepted(clearance, &input.desired, &output.plan).await?;
-        let consent = forced::consent(&command, &output.plan)?;
-        Ok(PlannedState { input, output, consent, command })
+        let consent = forced::consent(&options, &output.plan)?;
+        Ok(PlannedState { input, output, consent, options })
     }
 
     /// Fixes a plan's hash, and returns it with the checks that its guards call. `warnings` are those of planning.
@@ -134,42 +115,36 @@ impl FormaPlanner {
     pub async fn prepare<'a>(
         &'a self,
         clearance: &Clearance,
-        planned: PlannedState<'a>,
+        planned: PlannedState,
         warnings: Vec<Diagnostic>,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
-        let PlannedState { mut input, mut output, consent, command } = planned;
+        let PlannedState { mut input, mut output, consent, options } = planned;
         let _stage = Stage::for_desired("prepare", &input.desired);
-        let choices = command.choices();
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
-        if matches!(command, Command::Restore(survey) if survey.has_stack_order()) {
-            self.stacks.order_as_applied(None, &mut output.plan, &mut output.handover).await?;
-        }
-        let is_undo = matches!(command, Command::Restore(_) | Command::RollBack(_));
         let marked = takeovers::marked_rows(&*self.reader, &output.plan, &input.rows).await?;
         takeovers::put_back(&mut output.plan, &input.rows, &self.catalog, &|row| {
-            is_undo || marked.contains(row)
+            options.puts_back || marked.contains(row)
         });
-        // An apply does this itself, once it knows that the plan is no preview.
-        if !matches!(command, Command::Apply(_)) {
+        if options.records_files {
             LocalFiles::new(self, &output.plan, &input.rows).record(&mut output.plan).await;
         }
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;
         prepared.unasked = std::mem::take(&mut input.consultation.unasked);
         prepared.asked = std::mem::take(&mut input.consultation.asked);
-        if choices.stops_for_drift {
+        if options.stops_for_drift {
             let observer = &self.pipeline.observer;
             prepared.remains = observer
                 .remains(clearance, &input.desired, &input.relocations, &prepared.rows, &input.observed)
                 .await?;
         }
-        if choices.reports_reads {
+        if options.reports_reads {
             self.pipeline.preparer.report_unread(&mut input.consultation, &mut prepared).await?;
         }
-        if choices.may_be_approved {
+        if options.may_be_approved {
             self.pipeline.consultant.keep_reads(clearance, prepared.hash, input.consultation);
         }
-        prepared.scope = match choices.dependents {
+        prepared.scope = match options.dependents {
             Dependents::Stay | Dependents::Follow => None,
             Dependents::NeedFlag => Some(input.scope),
             Dependents::NeedFlagUnlessBound => {
@@ -178,14 +153,11 @@ impl FormaPlanner {
                 Some(input.scope)
             }
         };
-        prepared.overwrite_consent = choices.stops_for_drift.then_some(consent);
+        prepared.overwrite_consent = options.stops_for_drift.then_some(consent);
         prepared.observed = input.observed;
         prepared.known_places = input.relocations.places;
-        prepared.is_unattended = choices.is_unattended;
-        Ok((
-            prepared,
-            CommandChecks { planner: self, for_guards: command.for_guards(), command, warnings, marked },
-        ))
+        prepared.is_unattended = options.is_unattended;
+        Ok((prepared, CommandChecks { planner: self, options, warnings, marked }))
     }
 
     /// Plans again until the plan includes every cascaded update and deletion, and checks its generated values.

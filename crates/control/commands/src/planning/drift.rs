@@ -1,14 +1,11 @@
 //! The error for drift that a request does not allow its plan to overwrite.
 
 use super::forced::names_in_flags;
-use crate::rotate::Rotate;
 use formwork_core_model::group::inner_path;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, Plan, Row, RowRef, as_text, same};
-use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::request::Intent;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -16,7 +13,7 @@ use formwork_services::error::ControlError;
 /// The most resources for which the message spells out `--force`.
 const MAX_FLAGS: usize = 5;
 
-/// The error for an apply that would overwrite drift. It reports each change at its source location.
+/// The error for a source that would overwrite drift. It reports each change at its source location.
 pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[&Overwrite]) -> ControlError {
     let mut error = error_with_hints(forma, prepared, unforced, |_, name, edit| {
         format!("{edit}, `--force={name}` overwrites it")
@@ -51,31 +48,9 @@ fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Optio
         .then_some("`--on-drift keep` applies your other changes, and leaves the drift for later")
 }
 
-/// The error for a rollback that would overwrite drift. Its hints suit a command without a source.
-pub(super) fn rollback_drift_error(context: &GuardContext<'_>, unforced: &[&Overwrite]) -> ControlError {
-    if context.intent == Intent::Review {
-        let message = "The rollback would overwrite drift. To submit it anyway, add `--force`.";
-        return ControlError::new(ErrorCode::Drifted, message);
-    }
-    error_with_hints(&Forma::default(), context.prepared, unforced, |resource, name, _| {
-        format!("`--exclude {resource}` keeps the change, `--force={name}` overwrites it")
-    })
-}
-
-/// The error for a rotation that would overwrite drift.
-pub(super) fn rotation_drift_error(request: &Rotate, unforced: &[&Overwrite]) -> ControlError {
-    let labels: Vec<&str> = unforced.iter().map(|overwrite| overwrite.drift.logical_id.as_str()).collect();
-    let message = format!(
-        "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
-        labels.join("`, `"),
-        shell_word(&request.generator)
-    );
-    ControlError::new(ErrorCode::Drifted, message)
-}
-
 /// An error with a diagnostic for each change. `hint` gets the resource's name, that of the changed object, and the edit
 /// that would keep the change.
-fn error_with_hints(
+pub(crate) fn error_with_hints(
     forma: &Forma,
     prepared: &PreparedPlan,
     unforced: &[&Overwrite],

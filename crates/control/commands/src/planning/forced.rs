@@ -1,7 +1,7 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
 
-use super::command::Command;
 use super::only::as_in_terraform;
+use super::options::PlanOptions;
 use crate::records::address::{Address, find, is_named, split};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Path, Plan, is_target_stack};
@@ -12,25 +12,21 @@ use formwork_forma_model::{Forma, Resource, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Resolves the names with which a command allows overwriting drift.
+/// Resolves the names with which a request allows overwriting drift.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for a name that does not match exactly one resource.
-pub(super) fn consent(command: &Command<'_>, plan: &Plan) -> Result<OverwriteConsent, ControlError> {
-    match command {
-        Command::Apply(apply) => {
-            let Forma { resources, selection, .. } = &*apply.request.forma;
-            let named = by_names(resources, plan, &selection.force, &selection.replace)?;
-            let is_patch = apply.request.mode == Mode::Patch;
-            Ok(OverwriteConsent { is_patch, is_reconcile: !is_patch, ..named })
-        }
-        Command::RollBack(request) => by_names(&[], plan, &request.force, &[]),
-        Command::Restore(_) | Command::Rotate(_) | Command::Policy => Ok(OverwriteConsent::default()),
-    }
+pub(super) fn consent(options: &PlanOptions, plan: &Plan) -> Result<OverwriteConsent, ControlError> {
+    let Forma { resources, selection, .. } = &*options.forma;
+    Ok(OverwriteConsent {
+        is_patch: options.mode == Some(Mode::Patch),
+        is_reconcile: options.mode == Some(Mode::Reconcile),
+        ..by_names(resources, plan, &selection.force, &selection.replace)?
+    })
 }
 
 /// The paths of the declarations that some names match.
-pub(super) fn named_paths(desired: &Desired, names: &[String]) -> BTreeSet<Path> {
+pub(crate) fn named_paths(desired: &Desired, names: &[String]) -> BTreeSet<Path> {
     let mut paths = BTreeSet::new();
     for stack in &desired.stacks {
         for resource in &stack.resources {

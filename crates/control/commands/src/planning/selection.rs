@@ -46,7 +46,7 @@ pub(crate) fn forced(
 }
 
 /// The indices of the declared resources that `--force=LABEL` names.
-pub(super) fn forced_by_name(forma: &Forma) -> Vec<usize> {
+pub(crate) fn forced_by_name(forma: &Forma) -> Vec<usize> {
     let names = forma.selection.force.iter();
     names.filter_map(|name| named(forma, std::slice::from_ref(name), "").ok()).flatten().collect()
 }

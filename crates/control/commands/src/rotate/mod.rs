@@ -6,13 +6,14 @@ mod lost_users;
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
-use crate::planning::command::Command;
+use crate::planning::options::{Dependents, PlanOptions};
 use crate::records::address::{Address, find};
 use crate::start::{AppliedForma, show_or_start};
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Desired, OnFailure, OperationKind, ProjectId, Row};
-use formwork_deploy::assess::{AssessRequest, AssessedPlan};
+use formwork_core_model::{Desired, ErrorCode, OnFailure, OperationKind, ProjectId, Row};
+use formwork_deploy::assess::overwrite::Overwrite;
+use formwork_deploy::assess::{AssessRequest, AssessedPlan, PlannedCommand};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -20,10 +21,14 @@ use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_identity::Principal;
+use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
+
+/// The usual hint leads to the other environment, where the rotation is refused for this one.
+const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack changes its environment";
 
 /// A request to rotate a generated secret.
 #[derive(Clone, Debug)]
@@ -177,13 +182,13 @@ impl Formae {
     }
 
     /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
-    async fn prepare_rotation<'a>(
-        &'a self,
+    async fn prepare_rotation(
+        &self,
         clearance: &Clearance,
         project: &ProjectId,
-        request: &'a Rotate,
+        request: &Rotate,
         generator: Row,
-    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
         let warnings = Box::pin(self.lost_user_warnings(clearance, project, &generator)).await?;
         let id = generator.id.clone();
@@ -195,7 +200,30 @@ impl Formae {
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
-        let planned = self.planner.plan_desired(clearance, input, Command::Rotate(request)).await?;
+        let planned = self.planner.plan_desired(clearance, input, plan_options(request)).await?;
         self.planner.prepare(clearance, planned, warnings).await
     }
+}
+
+/// The options with which a rotation is planned.
+fn plan_options(request: &Rotate) -> PlanOptions {
+    let generator = request.generator.clone();
+    PlanOptions {
+        for_guards: PlannedCommand::Rotate { generator: generator.clone() },
+        dependents: Dependents::Follow,
+        environment_hint: Some(ROTATE_ELSEWHERE),
+        drift_error: Some(Box::new(move |_, unforced| drift_error(&generator, unforced))),
+        ..PlanOptions::default()
+    }
+}
+
+/// The error for a rotation that would overwrite drift.
+fn drift_error(generator: &str, unforced: &[&Overwrite]) -> ControlError {
+    let labels: Vec<&str> = unforced.iter().map(|overwrite| overwrite.drift.logical_id.as_str()).collect();
+    let message = format!(
+        "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
+        labels.join("`, `"),
+        shell_word(generator)
+    );
+    ControlError::new(ErrorCode::Drifted, message)
 }

@@ -45,7 +45,7 @@ enum Check {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Cell {
     Applies,
-    /// This field of `PlanChoices` switches it off.
+    /// This field of `PlanOptions` switches it off.
     Off(&'static str),
     /// The command sends only the present declarations, which were validated when they were applied.
     NothingNew,
@@ -76,7 +76,7 @@ const TABLE: [(Check, [Cell; 5]); 8] = [
 
 #[tokio::test(start_paused = true)]
 async fn each_check_applies_to_each_command_unless_a_choice_switches_it_off() {
-    let choices = include_str!("../../../commands/src/planning/command.rs");
+    let choices = include_str!("../../../commands/src/planning/options.rs");
     let mut wrong = Vec::new();
     for (check, cells) in TABLE {
         for (command, cell) in COMMANDS.into_iter().zip(cells) {

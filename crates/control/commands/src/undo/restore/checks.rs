@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 
 impl Survey {
     /// The rows whose drift the restore must not overwrite.
-    pub(crate) fn rows_keeping_drift(&self) -> BTreeSet<RowId> {
+    pub(super) fn rows_keeping_drift(&self) -> BTreeSet<RowId> {
         let mut rows = BTreeSet::new();
         for change in self.changes.values() {
             let row = &change.now;

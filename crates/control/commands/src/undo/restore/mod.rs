@@ -23,8 +23,6 @@ mod secrets;
 mod survey;
 mod values;
 
-pub(crate) use survey::Survey;
-
 use crate::planning::FormaPlanner;
 use crate::planning::generators::TextReader;
 use crate::records::FormaStacks;

@@ -11,8 +11,8 @@ use super::survey::Survey;
 use super::values::EarlierValues;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
-use crate::planning::command::Command;
 use crate::planning::local_files::{LocalFiles, Resend};
+use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::row_view::{Address, RowView, mask_of};
 use crate::records::from_rows::{by_id, without_former_references};
 use crate::start::record_conflict;
@@ -24,8 +24,8 @@ use formwork_core_model::{
     Observation, OperationKind, Ownership, Patch, Path, Plan, PlanOverrides, Planned, ResourceDesired, Row,
     RowId, StackDesired, StackId, StackKey, Step, StepId, is_target_stack, with_value,
 };
-use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::guards::restore_losses::refuse;
+use formwork_deploy::assess::{AssessRequest, PlannedCommand};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -232,13 +232,13 @@ impl Restorer {
     }
 
     /// Plans the restore from the earlier declarations, and checks that plan.
-    async fn prepare<'a>(
-        &'a self,
+    async fn prepare(
+        &self,
         clearance: &Clearance,
-        survey: &'a Survey,
+        survey: &Survey,
         inputs: &RestoreInputs,
         declarations: &mut [Declaration],
-    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
         input.consultation = self.pipeline.consultant.consultation(clearance, None);
         input.consultation.is_approved = true;
@@ -271,7 +271,14 @@ impl Restorer {
         check_rows_matched(&input, declarations, &matched)?;
         let mut adjustments = self.keep_later_changes(survey, inputs, declarations, &mut input);
         Box::pin(pin_references(&self.planner, clearance, &mut input, &mut adjustments, Pinning::All)).await;
-        let mut planned = self.planner.plan_desired(clearance, input, Command::Restore(survey)).await?;
+        let options = PlanOptions {
+            for_guards: PlannedCommand::Restore { keeps_drift: survey.rows_keeping_drift() },
+            dependents: Dependents::Stay,
+            keeps_safeguards: true,
+            puts_back: true,
+            ..PlanOptions::automatic()
+        };
+        let mut planned = self.planner.plan_desired(clearance, input, options).await?;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();
         record_unadjusted(plan, &planned.input.desired, &adjustments);
@@ -287,6 +294,9 @@ impl Restorer {
         plan.restore = Some(RestoreRole::Restore { reinstated: view.reinstated.into_values().collect() });
         keep_unchanged_outputs(&survey.plan, plan);
         name_hooks_again(plan, &*self.catalog, &rows, &BTreeMap::new());
+        if survey.plan.order.is_some() {
+            self.planner.stacks.order_as_applied(None, plan, &mut planned.output.handover).await?;
+        }
         planned.input.rows = rows;
         self.planner.prepare(clearance, planned, Vec::new()).await
     }

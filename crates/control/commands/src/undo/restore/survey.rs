@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub(super) const UNCONFIRMED: &str = "the apply was interrupted, and nobody has confirmed this delete";
 
 /// The resources that a failed apply has changed.
-pub struct Survey {
+pub(super) struct Survey {
     pub(super) apply: OperationId,
     /// The apply's plan.
     pub(super) plan: Arc<Plan>,
@@ -419,11 +419,6 @@ impl ApplyProgress {
 }
 
 impl Survey {
-    /// Whether the stacks of the apply had an order, which its restore then has too.
-    pub(crate) fn has_stack_order(&self) -> bool {
-        self.plan.order.is_some()
-    }
-
     /// Whether a resource is a generator that the apply has given a new value.
     pub(super) fn has_drawn(&self, change: &ChangedResource) -> bool {
         !change.has_failed && change.write.and_then(|step| self.plan.step(step)).is_some_and(draws_again)

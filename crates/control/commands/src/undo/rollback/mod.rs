@@ -6,6 +6,7 @@ mod composed;
 mod defaults;
 mod group_defaults;
 mod left_alone;
+mod options;
 mod past;
 mod references;
 mod secrets;
@@ -18,7 +19,6 @@ use super::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted,
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
-use crate::planning::command::Command;
 use crate::planning::desired_state::PlannedState;
 use crate::planning::takeovers::{add_earlier_records, can_put_back, forget_or_delete};
 use crate::records::address::{Address, find};
@@ -124,12 +124,12 @@ impl Formae {
     }
 
     /// Rebuilds the earlier declarations and plans them. Returns the plan, and the checks that it has yet to pass.
-    async fn prepare_rollback<'a>(
-        &'a self,
+    async fn prepare_rollback(
+        &self,
         clearance: &Clearance,
         project: &ProjectId,
-        request: &'a RollBack,
-    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
+        request: &RollBack,
+    ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let origin = Origin::of(&request.options);
         let stack = self.stacks.known_stack(project, &request.stack).await?;
         self.pipeline.versions.follow([stack.id.clone()].into()).await?;
@@ -207,13 +207,13 @@ impl Formae {
     }
 
     /// Plans the return of the resources that are neither excluded nor left alone. Returns the plan and its warnings.
-    async fn plan_rollback<'a>(
+    async fn plan_rollback(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
-        request: &'a RollBack,
+        request: &RollBack,
         scope: Scope<'_>,
-    ) -> Result<(PlannedState<'a>, Vec<Diagnostic>), ControlError> {
+    ) -> Result<(PlannedState, Vec<Diagnostic>), ControlError> {
         let Scope { stack, now, undone, excluded, released, left, secrets } = scope;
         let returning: Vec<Undone> =
             undone.iter().filter(|resource| !left.has(&resource.row().id)).cloned().collect();
@@ -259,8 +259,8 @@ impl Formae {
         .await;
         warnings.extend(changed.pinned.iter().map(|(label, path)| reference_differs(label, path)));
         warnings.extend(changed.followed.iter().map(|(label, path)| reference_followed(label, path)));
-        let mut open =
-            Box::pin(self.planner.begin_plan(clearance, input, Command::RollBack(request))).await?;
+        let options = options::plan_options(request, &input.desired);
+        let mut open = Box::pin(self.planner.begin_plan(clearance, input, options)).await?;
         let first = Box::pin(self.plan_around_excluded(clearance, &mut open.input, excluded)).await?;
         let mut planned = Box::pin(self.planner.finish_plan(clearance, open, first)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
