@@ -11,7 +11,7 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::unread::RefreshReport;
 use formwork_deploy::shared::outdated::outdated;
 use formwork_deploy::shared::request::Intent;
-use formwork_deploy::shared::stack_users::StackUser;
+use formwork_services::records::stack_users::StackUser;
 use formwork_deploy::start::{NewOperation, Started};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;

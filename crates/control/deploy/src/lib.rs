@@ -4,7 +4,7 @@
 //! **Architecture invariant:** a stage uses only [`shared`], the earlier stages and the data that they hand on.
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
-//! differ by front end, the pipeline asks [`shared::conventions::StackConventions`].
+//! differ by front end, the pipeline asks [`formwork_services::services::conventions::StackConventions`].
 //!
 //! **Architecture invariant:** every operation starts in `Starter::start`: applies, destroys and rollbacks of both front
 //! ends, state edits, rotations and policies. No use case holds the engine; their handles cannot start anything.

@@ -16,7 +16,7 @@ use crate::observe::Observer;
 use crate::observe::drift::DriftFinder;
 use crate::prepare::Preparer;
 use crate::sent_code::SentCode;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::history::confirmations::Confirmations;
 use crate::shared::versions::VersionKeeper;

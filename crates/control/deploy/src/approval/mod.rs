@@ -20,7 +20,7 @@ pub use tally::Triggerer;
 
 use crate::locate::Locator;
 use crate::locate::places::Places;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
 use formwork_access::authorise;

@@ -13,7 +13,7 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::observe::drift::ResourceDrift;
 use crate::shared::request::Intent;
-use crate::shared::stack_users::StackUser;
+use formwork_services::records::stack_users::StackUser;
 use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Failure, NativeId, Overwrites, RowId, StepId};
 use formwork_engine::ClosedScopes;

@@ -4,7 +4,7 @@
 //! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores
 //! it.
 
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::is_stand_in;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;

@@ -30,7 +30,7 @@ pub(super) use targets::target_owner_writes;
 pub use visibility::HIDDEN_RESOURCE;
 
 use crate::authorise::host::HostChecker;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::is_stand_in;
 use formwork_access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use formwork_access::stacks::{

@@ -71,7 +71,7 @@ type StoredSetting = (String, Option<Json>, Option<Json>);
 impl StoredSettings {
     /// Collects the changed settings of each step, with secrets masked.
     pub(crate) fn of(
-        conventions: &dyn crate::shared::conventions::StackConventions,
+        conventions: &dyn formwork_services::services::conventions::StackConventions,
         prepared: &PreparedPlan,
     ) -> Self {
         let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();

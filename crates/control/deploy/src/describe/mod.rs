@@ -6,7 +6,7 @@ pub(crate) mod contents;
 pub mod details;
 
 use crate::observe::drift::DriftFinder;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::InstanceKey;
 use formwork_services::types::catalog::TypeCatalog;
 use std::sync::Arc;

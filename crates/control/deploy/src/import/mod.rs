@@ -16,7 +16,7 @@ use crate::locate::Locator;
 use crate::locate::scopes::{Location, Scopes};
 use crate::observe::Observer;
 use crate::sent_code::SentCode;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::secrets::is_secret;
 use crate::shared::stand_ins::{is_stand_in, stand_in};

@@ -8,7 +8,7 @@ pub(crate) mod redirected;
 pub mod relocations;
 pub mod scopes;
 
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::{
     Catalog as _, InstanceKey, NativeId, ProjectId, ResourceKind, Row, StackId, TargetName, TargetRev,
     TypeName,

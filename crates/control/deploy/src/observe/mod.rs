@@ -17,7 +17,7 @@ use crate::locate::Locator;
 use crate::locate::relocations::Relocations;
 use crate::observe::drift::DriftFinder;
 use crate::sent_code::SentCode;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::targets::endpoints::Endpoints;
 use formwork_core_model::{

@@ -17,7 +17,7 @@ use crate::observe::pasted::StackSecrets;
 use crate::observe::remains::Remains;
 use crate::prepare::consent::{OverwriteConsent, RequestScope};
 use crate::prepare::unread::RefreshReport;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::Notes;
 use crate::shared::history::confirmations::PartsByStack;
 use crate::shared::history::state_edit::StateEdit;

@@ -17,7 +17,7 @@ pub(crate) use uses::CodeUse;
 
 use crate::approval::Approvals;
 use crate::authorise::host::HostChecker;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Registry};
 use formwork_services::host::host_access::{InstalledModules, SentCodeAccess};

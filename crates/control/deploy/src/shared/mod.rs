@@ -1,6 +1,5 @@
 //! The data, records and helpers that several stages or front ends use. Nothing here uses a stage.
 
-pub mod conventions;
 pub(crate) mod handler_limits;
 pub mod history;
 pub mod kept_safeguards;
@@ -11,7 +10,6 @@ pub mod restore;
 pub mod roots;
 pub(crate) mod same_object;
 pub mod secrets;
-pub mod stack_users;
 pub mod stand_ins;
 pub mod steps;
 pub mod takeover;

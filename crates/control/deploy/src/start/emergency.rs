@@ -4,7 +4,7 @@ use super::Starter;
 use crate::approval::{Requirements, may_name};
 use crate::assess::emergency::Emergency;
 use crate::prepare::PreparedPlan;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::{Provenance, person_of};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;

@@ -14,7 +14,7 @@ use crate::assess::{AssessRequest, AssessedPlan, ShownPlan};
 use crate::authorise::{Clearance, target_owner_writes};
 use crate::locate::Locator;
 use crate::prepare::PreparedPlan;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::request::Intent;
 use crate::shared::restore::RestoreNote;
 use crate::shared::versions::VersionKeeper;

@@ -2,4 +2,5 @@
 
 pub mod damaged;
 pub mod ids;
+pub mod stack_users;
 pub mod writes;

@@ -2,7 +2,7 @@
 
 use super::references::{overlaps, property};
 use formwork_core_model::{Action, Json, Object, Patch, PatchOp, Path, Plan, Planned, Ref, Step, same};
-use formwork_deploy::shared::stack_users::ValueEffect;
+use formwork_services::records::stack_users::ValueEffect;
 use formwork_planner::{is_create_only, renames_object};
 
 /// The value that a reference has after a plan which changes it.

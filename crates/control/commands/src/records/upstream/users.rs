@@ -10,7 +10,7 @@ use formwork_core_model::{
     Action, DeletionPolicy, InputLeaf, InputPart, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref,
     RefTarget, Row, RowId, RowRef, StackId, Step, StoredLeaf, is_target_stack,
 };
-use formwork_deploy::shared::stack_users::{StackUser, UsingStack, ValueEffect};
+use formwork_services::records::stack_users::{StackUser, UsingStack, ValueEffect};
 use formwork_deploy::shared::steps::deletes_for_good;
 use formwork_engine_core::{resolve_outputs, shown_by};
 use formwork_forma_model::{LookupKind, is_forma_stack};

@@ -9,7 +9,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
-use crate::shared::conventions::StackOrigin;
+use formwork_services::services::conventions::StackOrigin;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::CONFIG;

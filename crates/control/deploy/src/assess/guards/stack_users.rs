@@ -3,7 +3,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use crate::shared::stack_users::{UsingStack, ValueEffect, findings};
+use formwork_services::records::stack_users::{UsingStack, ValueEffect, findings};
 use formwork_core_model::{Diagnostic, ErrorCode, OperationKind, Path, Severity};
 use formwork_services::error::ControlError;
 

@@ -15,7 +15,7 @@ pub(crate) use stored::check_rule;
 pub use stored::{MAX_RULES, StoredRule, StoredRules};
 
 use crate::prepare::PreparedPlan;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::Notes;
 use crate::shared::request::options::RequestOptions;
 use formwork_core_model::{Diagnostic, Diagnostics, Path, Plan, Severity};

@@ -8,7 +8,7 @@ use super::sides::{Sides, patched};
 use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
 use crate::prepare::PreparedPlan;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::secrets::attributes::shown_inner_attributes;
 use formwork_core_model::group::{Declaration, RESOURCES, is_unplanned};
 use formwork_core_model::{

@@ -12,7 +12,7 @@ pub use effect::ShownAction;
 pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, InputLeaf, InstanceKey, Json, Metadata, Observation, Path,
     Plan, PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,

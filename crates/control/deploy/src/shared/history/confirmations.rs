@@ -3,7 +3,7 @@
 //! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
 //! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
 
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::{ProjectId, RowId, StackId, TARGET_STACK};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::to_replace;

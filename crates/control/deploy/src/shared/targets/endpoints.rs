@@ -3,7 +3,7 @@
 use super::adjustment::only_adjusts;
 use super::is_target_named;
 use super::replacement::changed_keys;
-use crate::shared::conventions::StackConventions;
+use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::target_stand_in;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;

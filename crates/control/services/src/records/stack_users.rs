@@ -53,7 +53,7 @@ pub struct StackUser {
 }
 
 /// A finding for each upstream and effect, which is an error for a delete. `project` is the project directory that the request comes from.
-pub(crate) fn findings(users: &[StackUser], project: Option<&str>, is_of_formation: bool) -> Vec<Diagnostic> {
+pub fn findings(users: &[StackUser], project: Option<&str>, is_of_formation: bool) -> Vec<Diagnostic> {
     let alternative = if is_of_formation { "" } else { "; or plan all stacks together with `--all`" };
     let mut groups: BTreeMap<(&str, ValueEffect), Vec<&StackUser>> = BTreeMap::new();
     for user in users {
