@@ -192,14 +192,14 @@ impl AuditLog {
         Box::pin(async move {
             let project = project_of(principal, project)?;
             check_allowed(principal, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
-            let mut callers = Callers::new(&*self.reader, principal, &project);
+            let mut callers = Callers::new(&*self.services.reader, principal, &project);
             let mut items = Vec::new();
             // Entries are counted from the oldest, so that new entries do not shift a position. Pruning does.
-            let mut total = self.reader.audit_log(Some(&project), 1, 0).await?.total;
+            let mut total = self.services.reader.audit_log(Some(&project), 1, 0).await?.total;
             let mut unsearched = filter.before.map_or(total, |before| before.min(total));
             for _ in 0..MAX_BATCHES {
                 let offset = total.saturating_sub(unsearched);
-                let page = self.reader.audit_log(Some(&project), BATCH, offset).await?;
+                let page = self.services.reader.audit_log(Some(&project), BATCH, offset).await?;
                 total = page.total;
                 // An entry is stored a little after its time, so one early entry does not end the search.
                 if page.items.iter().all(|record| filter.is_too_early(record)) {

@@ -2,12 +2,13 @@
 
 use crate::Authoriser;
 use crate::authorise::AccessRequest;
+use crate::projects::{project_settings, projects_auditing_reads};
 use formwork_core_model::{Json, ProjectId, Timestamp};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::{ControlError, Refusal};
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, Page, Reader};
+use formwork_store_core::{AuditRecord, Page};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -44,13 +45,13 @@ impl From<AuditRecord> for AuditEntry {
 
 /// Lists the entries of the audit log.
 pub struct AuditLog {
+    pub(crate) services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    pub(crate) reader: Arc<dyn Reader>,
 }
 
 impl AuditLog {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self { authoriser: authoriser.clone(), reader: services.reader.clone() }
+    pub fn new(services: &Arc<Services>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone() }
     }
 
     /// A page of the audit log, newest first. It covers the given project, or else every project whose log
@@ -70,9 +71,9 @@ impl AuditLog {
             // Access is checked per project, so that the merged log leaks no entries of a denied project.
             let page = match self.authoriser.reach(principal, project, ACTION, SRN_TYPE).await?.as_deref() {
                 // The caller may read every project.
-                None => self.reader.audit_log(None, limit, offset).await?,
+                None => self.services.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
-                Some([one]) => self.reader.audit_log(Some(one), limit, offset).await?,
+                Some([one]) => self.services.reader.audit_log(Some(one), limit, offset).await?,
                 Some(several) => self.merged_log(several, limit, offset).await?,
             };
             Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
@@ -84,8 +85,8 @@ impl AuditLog {
     /// # Errors
     /// The store fails.
     pub fn record_refusal(&self, Refusal(record): Refusal) -> BoxFuture<'_, Result<(), ControlError>> {
-        let Authoriser { store, clock, .. } = &*self.authoriser;
-        Box::pin(async move { Ok(store.audit(AuditRecord { at: clock.now(), ..*record }).await?) })
+        let Authoriser { services, store } = &*self.authoriser;
+        Box::pin(async move { Ok(store.audit(AuditRecord { at: services.clock.now(), ..*record }).await?) })
     }
 
     /// A page of the merged logs of several projects.
@@ -103,7 +104,7 @@ impl AuditLog {
         }
         let mut found = Page { items: Vec::new(), total: 0 };
         for project in projects {
-            let page = self.reader.audit_log(Some(project), end, 0).await?;
+            let page = self.services.reader.audit_log(Some(project), end, 0).await?;
             found.total += page.total;
             found.items.extend(page.items);
             // Truncate after each project, to hold no more entries than the page needs.
@@ -127,7 +128,7 @@ impl Authoriser {
         subject: &str,
     ) -> Result<(), ControlError> {
         let Some(project) = request.project else { return Ok(()) };
-        if self.projects.settings(project).await?.audit_reads_enabled {
+        if project_settings(&self.services, project).await?.audit_reads_enabled {
             self.store.audit(self.decision_record(principal, request, subject)).await?;
         }
         Ok(())
@@ -144,7 +145,7 @@ impl Authoriser {
         action: &str,
         srn_type: &str,
     ) -> Result<(), ControlError> {
-        for project in &self.projects.reads_audited(projects).await? {
+        for project in &projects_auditing_reads(&self.services, projects).await? {
             let request = AccessRequest::new(action, project, Srn::any(project, srn_type));
             self.store.audit(self.decision_record(principal, &request, "")).await?;
         }

@@ -1,11 +1,10 @@
 //! Authenticates callers with `formwork-identity`, and gives it the API keys and policies of the platform.
 
 use crate::membership::is_member;
-use crate::projects::ProjectRecords;
+use crate::projects::project_ids;
 use async_trait::async_trait;
 use formwork_core_model::{Json, ProjectId, Secret};
-use formwork_engine::Clock;
-use formwork_identity::{ApiKey, Authenticator, Directory, Principal, Standing};
+use formwork_identity::{ApiKey, Directory, Principal, Standing};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -15,20 +14,12 @@ use std::sync::Arc;
 
 /// Identifies the caller of a request from its bearer token.
 pub struct Authentication {
-    clock: Arc<dyn Clock>,
-    default_project: ProjectId,
-    projects: ProjectRecords,
-    authenticator: Arc<Authenticator>,
+    services: Arc<Services>,
 }
 
 impl Authentication {
-    pub fn new(services: &Services) -> Self {
-        Self {
-            clock: services.clock.clone(),
-            default_project: services.default_project.clone(),
-            projects: ProjectRecords::new(services),
-            authenticator: services.authenticator.clone(),
-        }
+    pub fn new(services: &Arc<Services>) -> Self {
+        Self { services: services.clone() }
     }
 
     /// The principal of a bearer token. Its permissions are read on every call, so a revocation takes effect at once.
@@ -40,9 +31,9 @@ impl Authentication {
         bearer: &'a Secret<String>,
     ) -> BoxFuture<'a, Result<Principal, ControlError>> {
         Box::pin(async move {
-            let mut principal = self
-                .authenticator
-                .authenticate(bearer, Some(&self.default_project), self.clock.now())
+            let authenticator = &self.services.authenticator;
+            let mut principal = authenticator
+                .authenticate(bearer, Some(&self.services.default_project), self.services.clock.now())
                 .await?;
             if principal.scope.is_none()
                 && let Some(project) = self.own_project(&principal).await?
@@ -56,11 +47,11 @@ impl Authentication {
     /// Chooses the caller's default project: `default` if the caller has any permission there, or else the only
     /// project in which it has one.
     async fn own_project(&self, principal: &Principal) -> Result<Option<ProjectId>, ControlError> {
-        if is_member(principal, &self.default_project) {
-            return Ok(Some(self.default_project.clone()));
+        if is_member(principal, &self.services.default_project) {
+            return Ok(Some(self.services.default_project.clone()));
         }
         let mut projects =
-            self.projects.ids().await?.into_iter().filter(|project| is_member(principal, project));
+            project_ids(&self.services).await?.into_iter().filter(|project| is_member(principal, project));
         let first = projects.next();
         Ok(if projects.next().is_none() { first } else { None })
     }
@@ -70,7 +61,9 @@ impl Authentication {
     /// # Errors
     /// The store fails.
     pub fn standing<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Standing, ControlError>> {
-        Box::pin(async move { Ok(self.authenticator.standing(id, self.clock.now()).await?) })
+        Box::pin(
+            async move { Ok(self.services.authenticator.standing(id, self.services.clock.now()).await?) },
+        )
     }
 }
 

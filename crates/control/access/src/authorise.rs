@@ -2,6 +2,7 @@
 //! transaction of the write, a denied one on its own.
 
 use crate::Authoriser;
+use crate::projects::project_ids;
 use formwork_core_model::{ErrorCode, Json, ProjectId, Timestamp};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_identity::Principal;
@@ -196,7 +197,7 @@ impl Authoriser {
                 && error.code == ErrorCode::ApiKeyProjectScope
             {
                 let record = AuditRecord {
-                    at: self.clock.now(),
+                    at: self.services.clock.now(),
                     actor: principal.actor.to_string(),
                     // The credential's own project: a caller must not write to the log of one that it cannot
                     // access.
@@ -243,7 +244,7 @@ impl Authoriser {
         request: &AccessRequest<'_>,
         subject: &str,
     ) -> AuditRecord {
-        audit_record(principal, request, subject, self.clock.now())
+        audit_record(principal, request, subject, self.services.clock.now())
     }
 
     /// The projects in which the principal may perform a read action on a type; `None` means all.
@@ -259,7 +260,7 @@ impl Authoriser {
     ) -> Result<Option<Vec<ProjectId>>, ControlError> {
         let candidates = match (named, &principal.scope) {
             (None, None) if principal.is_unlimited() => return Ok(None),
-            (None, None) => self.projects.ids().await?,
+            (None, None) => project_ids(&self.services).await?,
             _ => vec![project_of(principal, named)?],
         };
         let is_allowed = |project: &ProjectId| {

@@ -24,21 +24,18 @@ pub mod user_changes;
 pub mod users;
 pub mod write_check;
 
-use formwork_engine::Clock;
 use formwork_services::services::Services;
 use formwork_store_core::Store;
-use projects::ProjectRecords;
 use std::sync::Arc;
 
 /// Checks permissions and writes the decisions to the audit log. Use cases call it before any effect.
 pub struct Authoriser {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    clock: Arc<dyn Clock>,
 }
 
 impl Authoriser {
-    pub fn new(services: &Services, projects: &Arc<ProjectRecords>) -> Self {
-        Self { projects: projects.clone(), store: services.store.clone(), clock: services.clock.clone() }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>) -> Self {
+        Self { services: services.clone(), store: store.clone() }
     }
 }

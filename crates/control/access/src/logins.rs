@@ -5,17 +5,16 @@
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, may};
 use formwork_core_model::{ActorId, ErrorCode, Json, Timestamp};
-use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::logins::{self, BATCH, TYPE};
 use formwork_identity::sign_on::SignedOn;
 use formwork_identity::users::{UserRecord, record_sign_in};
-use formwork_identity::{Authenticator, IssuedLogin, LoginRecord, Person, Principal, Proof, UserView};
+use formwork_identity::{IssuedLogin, LoginRecord, Person, Principal, Proof, UserView};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_services::records::ids;
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Reader, Record as _, Store};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -36,22 +35,14 @@ pub struct Identity {
 
 /// Lists and ends logins, and describes the caller.
 pub struct Logins {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    authenticator: Arc<Authenticator>,
 }
 
 impl Logins {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            authenticator: services.authenticator.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// Issues a login to a person for whom a rule matches. The user is created at the first sign-in.
@@ -103,8 +94,8 @@ impl Logins {
         + 'static,
     ) -> Result<IssuedLogin, ControlError> {
         let id = ids::mint("login");
-        let at = self.clock.now();
-        let (pending, token) = self.authenticator.new_login(id.clone(), source, at);
+        let at = self.services.clock.now();
+        let (pending, token) = self.services.authenticator.new_login(id.clone(), source, at);
         detail["source"] = source.into();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let (actor, proof) = holder(tx, at)?;
@@ -135,16 +126,17 @@ impl Logins {
         Box::pin(async move {
             let sees_all = may(principal, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
             let holder = if sees_all { holder } else { holder.or(Some(&principal.actor)) };
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             let mut found = Page { items: Vec::new(), total: 0 };
             // Logins that have stopped working are filtered out here, so the page and the total are computed here too.
             for start in (0..).step_by(BATCH) {
-                let page =
-                    LoginRecord::list(&*self.reader, &logins::query(holder, BATCH, start)).await?.items;
+                let page = LoginRecord::list(&*self.services.reader, &logins::query(holder, BATCH, start))
+                    .await?
+                    .items;
                 let is_last = page.len() < BATCH;
                 for login in page.into_iter().map(|login| login.doc) {
                     if (sees_all || is_own(principal, &login))
-                        && self.authenticator.proving_login(login.clone(), now).await?.is_some()
+                        && self.services.authenticator.proving_login(login.clone(), now).await?.is_some()
                     {
                         if found.total >= offset && found.items.len() < limit {
                             found.items.push(login);
@@ -180,12 +172,12 @@ impl Logins {
                 }
                 _ => id,
             };
-            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            let found = self.services.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // An admin can end a damaged login too.
             let login =
                 found.as_ref().and_then(|object| reported(LoginRecord::from_document(id, &object.doc)));
             let record = if login.as_ref().is_some_and(|login| is_own(principal, login)) {
-                own_decision(principal, self.clock.now(), DELETE, id)
+                own_decision(principal, self.services.clock.now(), DELETE, id)
             } else {
                 let request = AccessRequest::global(DELETE, Srn::global(TYPE, id));
                 let permit = self.authoriser.permit(principal, &request, id).await?;
@@ -210,8 +202,8 @@ impl Logins {
     /// The store fails.
     pub fn identity<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<Identity, ControlError>> {
         Box::pin(async move {
-            let user = UserRecord::load(&*self.reader, principal.owner.as_str()).await?;
-            let actor = self.reader.object(principal.actor.as_str()).await?;
+            let user = UserRecord::load(&*self.services.reader, principal.owner.as_str()).await?;
+            let actor = self.services.reader.object(principal.actor.as_str()).await?;
             let credential = match actor.as_ref().map(|actor| actor.type_name.as_str()) {
                 _ if principal.via.is_job => "job",
                 _ if principal.via.login_id.is_some() => "login",
@@ -235,9 +227,9 @@ impl Logins {
     /// The store fails.
     pub fn prune(&self) -> BoxFuture<'_, Result<(), ControlError>> {
         Box::pin(async move {
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             let mut offset = 0;
-            while self.reader.objects(&logins::query(None, 1, offset)).await?.total > offset {
+            while self.services.reader.objects(&logins::query(None, 1, offset)).await?.total > offset {
                 let job =
                     Box::new(move |tx: &mut dyn DomainTx| Ok(logins::prune(tx, now, BATCH, offset)?.into()));
                 let kept = self.store.domain(None, None, job).await?;

@@ -1,4 +1,4 @@
-//! Reading projects. A project is the scope of names, references and permissions.
+//! Reading projects, without checking permissions. A project is the scope of names, references and permissions.
 
 use formwork_core_model::{ProjectId, Timestamp};
 use formwork_identity::Principal;
@@ -8,7 +8,6 @@ use formwork_services::services::Services;
 use formwork_store_core::{ListQuery, Reader, Record, StoredObject, StoredRecord, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 pub const TYPE: &str = "project";
 
@@ -54,77 +53,66 @@ impl Project {
     }
 }
 
-/// Reads the records of projects, without checking permissions.
-pub struct ProjectRecords {
-    reader: Arc<dyn Reader>,
+/// The ids of all projects, oldest first.
+pub async fn project_ids(services: &Services) -> Result<Vec<ProjectId>, ControlError> {
+    let mut ids = Vec::new();
+    loop {
+        let page = services.reader.objects(&all(BATCH, ids.len())).await?;
+        let last = page.items.len() < BATCH;
+        ids.extend(page.items.into_iter().map(|object| ProjectId::from(object.id)));
+        if last {
+            return Ok(ids);
+        }
+    }
 }
 
-impl ProjectRecords {
-    pub fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone() }
-    }
+/// The settings of a project, or the defaults if it does not exist.
+pub async fn project_settings(services: &Services, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
+    let found = services.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
+    Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
+}
 
-    /// The ids of all projects, oldest first.
-    pub async fn ids(&self) -> Result<Vec<ProjectId>, ControlError> {
-        let mut ids = Vec::new();
-        loop {
-            let page = self.reader.objects(&all(BATCH, ids.len())).await?;
-            let last = page.items.len() < BATCH;
-            ids.extend(page.items.into_iter().map(|object| ProjectId::from(object.id)));
-            if last {
-                return Ok(ids);
+pub async fn load_project(services: &Services, id: &ProjectId) -> Result<Project, ControlError> {
+    let found = services.reader.object(id.as_str()).await?;
+    found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
+}
+
+/// Checks that a project exists. A write checks again in its own transaction.
+///
+/// # Errors
+/// `RESOURCE_NOT_FOUND`.
+pub async fn check_project_exists(services: &Services, id: &ProjectId) -> Result<(), ControlError> {
+    load_project(services, id).await.map(drop)
+}
+
+/// The projects that audit reads, among these or among all.
+pub(crate) async fn projects_auditing_reads(
+    services: &Services,
+    among: Option<&[ProjectId]>,
+) -> Result<Vec<ProjectId>, ControlError> {
+    match among {
+        Some([]) => return Ok(Vec::new()),
+        Some([one]) => {
+            let audited = project_settings(services, one).await?.audit_reads_enabled;
+            return Ok(if audited { vec![one.clone()] } else { Vec::new() });
+        }
+        _ => {}
+    }
+    let among: Option<BTreeSet<&str>> = among.map(|ids| ids.iter().map(ProjectId::as_str).collect());
+    let is_asked = |id: &str| among.as_ref().is_none_or(|ids| ids.contains(id));
+    let mut audited = Vec::new();
+    let mut offset = 0;
+    loop {
+        let page = services.reader.objects(&all(BATCH, offset)).await?;
+        offset += page.items.len();
+        let last = page.items.len() < BATCH;
+        for object in page.items.into_iter().filter(|object| is_asked(&object.id)) {
+            if ProjectSettings::of(&object)?.audit_reads_enabled {
+                audited.push(ProjectId::from(object.id));
             }
         }
-    }
-
-    /// The settings of a project, or the defaults if it does not exist.
-    pub async fn settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
-        let found = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
-        Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
-    }
-
-    pub async fn get(&self, id: &ProjectId) -> Result<Project, ControlError> {
-        let found = self.reader.object(id.as_str()).await?;
-        found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
-    }
-
-    /// Checks that a project exists. A write checks again in its own transaction.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`.
-    pub async fn check_project_exists(&self, id: &ProjectId) -> Result<(), ControlError> {
-        self.get(id).await.map(drop)
-    }
-
-    /// The projects that audit reads, among these or among all.
-    pub(crate) async fn reads_audited(
-        &self,
-        among: Option<&[ProjectId]>,
-    ) -> Result<Vec<ProjectId>, ControlError> {
-        match among {
-            Some([]) => return Ok(Vec::new()),
-            Some([one]) => {
-                let audited = self.settings(one).await?.audit_reads_enabled;
-                return Ok(if audited { vec![one.clone()] } else { Vec::new() });
-            }
-            _ => {}
-        }
-        let among: Option<BTreeSet<&str>> = among.map(|ids| ids.iter().map(ProjectId::as_str).collect());
-        let is_asked = |id: &str| among.as_ref().is_none_or(|ids| ids.contains(id));
-        let mut audited = Vec::new();
-        let mut offset = 0;
-        loop {
-            let page = self.reader.objects(&all(BATCH, offset)).await?;
-            offset += page.items.len();
-            let last = page.items.len() < BATCH;
-            for object in page.items.into_iter().filter(|object| is_asked(&object.id)) {
-                if ProjectSettings::of(&object)?.audit_reads_enabled {
-                    audited.push(ProjectId::from(object.id));
-                }
-            }
-            if last {
-                return Ok(audited);
-            }
+        if last {
+            return Ok(audited);
         }
     }
 }

@@ -3,38 +3,29 @@
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, Permit, check_project_exists};
 use formwork_core_model::{ErrorCode, Json, ProjectId, Secret};
-use formwork_engine::Clock;
 use formwork_iam::Srn;
+use formwork_identity::Principal;
 use formwork_identity::admin_token::{Home, Registration, revoke};
 use formwork_identity::tokens::{NewToken, TYPE, TokenRecord, scope_link};
-use formwork_identity::{Authenticator, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_services::records::ids;
 use formwork_services::request::input::check_name;
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, DomainTx, ListQuery, Page, Reader, Store};
+use formwork_store_core::{AuditRecord, DomainTx, ListQuery, Page, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// Creates, lists and deletes access tokens.
 pub struct Tokens {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    authenticator: Arc<Authenticator>,
 }
 
 impl Tokens {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            authenticator: services.authenticator.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// Registers an admin token for a store that has no data directory. `name` stands for the directory.
@@ -68,9 +59,11 @@ impl Tokens {
         home: &'a Home,
     ) -> BoxFuture<'a, Result<Option<Registration>, ControlError>> {
         Box::pin(async move {
-            let Some(pending) = self.authenticator.admin_token(token, home).await? else { return Ok(None) };
+            let Some(pending) = self.services.authenticator.admin_token(token, home).await? else {
+                return Ok(None);
+            };
             let is_known = pending.is_known;
-            let at = self.clock.now();
+            let at = self.services.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let registration = pending.register(tx)?;
                 if let Registration::Accepted { id, replaced } = &registration {
@@ -143,6 +136,7 @@ impl Tokens {
         new: NewToken,
     ) -> BoxFuture<'a, Result<(TokenRecord, Secret<String>), ControlError>> {
         Box::pin(async move {
+            let reader = &self.services.reader;
             let project = self.token_project(principal, new.project_id.as_ref()).await?;
             let permit = self.permit_token(principal, "tokens:CreateToken", "").await?;
             check_name(&new.name)?;
@@ -156,7 +150,7 @@ impl Tokens {
             let token =
                 Secret::new(format!("fw_{}", formwork_secret::hex(&formwork_secret::random_bytes::<32>())));
             let id = ids::mint("token");
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             let token_record = TokenRecord {
                 id: id.clone(),
                 name: new.name,
@@ -167,7 +161,7 @@ impl Tokens {
                 host: None,
                 directory: None,
             };
-            let object = self.authenticator.new_token(&token_record, &token);
+            let object = self.services.authenticator.new_token(&token_record, &token);
             let record = permit.record(&id, detail);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 project.as_ref().map_or(Ok(()), |project| check_project_exists(tx, project))?;
@@ -176,7 +170,7 @@ impl Tokens {
             });
             self.store.domain(None, None, job).await?;
             let token_record =
-                self.reader.object(&id).await?.ok_or_else(|| ControlError::not_found("Token", &id))?;
+                reader.object(&id).await?.ok_or_else(|| ControlError::not_found("Token", &id))?;
             Ok((TokenRecord::decode(token_record)?, token))
         })
     }
@@ -197,7 +191,7 @@ impl Tokens {
             }
             let linked = principal.scope.as_ref().map(scope_link);
             let query = ListQuery::of_type(TYPE).linked(linked).page(limit, offset);
-            let page = self.reader.objects(&query).await?;
+            let page = self.services.reader.objects(&query).await?;
             let items = page.items.into_iter().map(TokenRecord::decode).collect::<Result<_, _>>()?;
             Ok(Page { items, total: page.total })
         })
@@ -216,7 +210,7 @@ impl Tokens {
         Box::pin(async move {
             let permit = self.permit_token(principal, "tokens:DeleteToken", id).await?;
             let missing = || ControlError::not_found("Token", id);
-            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            let found = self.services.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged token can be revoked too. Its project is unknown, so not by a confined caller.
             let token = reported(TokenRecord::decode(found.ok_or_else(missing)?));
             let project = token.as_ref().and_then(|token| token.project_id.clone());
@@ -230,7 +224,7 @@ impl Tokens {
                      agent.",
                 ));
             }
-            let ended = self.authenticator.dependents(id, self.clock.now()).await?;
+            let ended = self.services.authenticator.dependents(id, self.services.clock.now()).await?;
             let detail = serde_json::json!({ "project_id": project, "credentials_ended": ended.len() });
             let record = permit.record(id, detail);
             let id = id.to_owned();

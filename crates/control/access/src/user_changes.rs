@@ -93,13 +93,18 @@ impl Users {
         source: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
-            let mut record =
-                own_decision(principal, self.clock.now(), "users:ChangePassword", principal.owner.as_str());
+            let authenticator = &self.services.authenticator;
+            let mut record = own_decision(
+                principal,
+                self.services.clock.now(),
+                "users:ChangePassword",
+                principal.owner.as_str(),
+            );
             // The actor is a user only for a login. A key or token is an actor of its own.
-            let user = UserRecord::load(&*self.reader, principal.actor.as_str()).await?;
+            let user = UserRecord::load(&*self.services.reader, principal.actor.as_str()).await?;
             let refusal = if let Some(user) = user {
                 check_is_local(&user)?;
-                match self.authenticator.verify_password(user.username(), current, source, record.at).await {
+                match authenticator.verify_password(user.username(), current, source, record.at).await {
                     Ok(seen) if seen.id() == user.id() => {
                         let password = Some(self.hash_for(&seen, new).await?);
                         return self
@@ -135,11 +140,11 @@ impl Users {
         Box::pin(async move {
             let (permit, id) = self.permit_on(principal, "users:DeleteUser", id).await?;
             let id = id.as_str();
-            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            let found = self.services.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged user can be deleted too.
             let user =
                 reported(UserRecord::decode(found.ok_or_else(|| ControlError::not_found("User", id))?));
-            let ended = self.authenticator.dependents(id, self.clock.now()).await?;
+            let ended = self.services.authenticator.dependents(id, self.services.clock.now()).await?;
             let username = user.as_ref().map(UserRecord::username);
             let detail = serde_json::json!({ "username": username, "credentials_ended": ended.len() });
             let record = permit.record(id, detail);
@@ -167,7 +172,7 @@ impl Users {
                 "A user can have at most {MAX_CI_ACCOUNTS} CI accounts."
             )));
         }
-        let providers = ProviderDoc::list(&*self.reader, &ProviderDoc::query()).await?.items;
+        let providers = ProviderDoc::list(&*self.services.reader, &ProviderDoc::query()).await?.items;
         let mut accounts = Vec::new();
         for text in written {
             check_text("ci_accounts", text, 512)?;
@@ -204,7 +209,7 @@ impl Users {
                 "A service account has no password. Give it a key with `formwork create-api-key --service-account-id`.",
             ));
         }
-        Ok(self.authenticator.hash_password(user.username(), password).await?)
+        Ok(self.services.authenticator.hash_password(user.username(), password).await?)
     }
 
     /// Stores a change. If it has a password, returns the ids of the user's keys and tokens.
@@ -216,7 +221,7 @@ impl Users {
     ) -> Result<Vec<String>, ControlError> {
         let CheckedChange { seen, role, password, ci_accounts } = change;
         let id = seen.id().clone();
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let caller = Caller::of(principal);
         let sets_password = password.is_some();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -246,7 +251,7 @@ impl Users {
         });
         self.store.domain(None, None, job).await?;
         if sets_password {
-            Ok(self.authenticator.dependents(id.as_str(), now).await?)
+            Ok(self.services.authenticator.dependents(id.as_str(), now).await?)
         } else {
             Ok(Vec::new())
         }

@@ -4,15 +4,14 @@ use crate::authorise::{self, AccessRequest, Permit};
 use crate::user_changes::check_is_local;
 use crate::{Authoriser, names};
 use formwork_core_model::{ErrorCode, Json, Secret};
-use formwork_engine::Clock;
 use formwork_iam::{Policy, Srn};
 use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
-use formwork_identity::{Authenticator, IdentityError, Principal, Proof, Role};
+use formwork_identity::{IdentityError, Principal, Proof, Role};
 use formwork_services::error::ControlError;
 use formwork_services::records::ids;
 use formwork_services::request::input::check_text;
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -25,33 +24,25 @@ const ATTACH_POLICIES: &str = "users:AttachUserPolicies";
 
 /// Manages users, their policies and their logins.
 pub struct Users {
+    pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) store: Arc<dyn Store>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) authenticator: Arc<Authenticator>,
 }
 
 impl Users {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            authenticator: services.authenticator.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// Checks logins with this key instead of one derived from the instance key, to match the other processes
     /// of the deployment (`JWT_SECRET`).
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
-        self.authenticator.sign_logins_with(key);
+        self.services.authenticator.sign_logins_with(key);
     }
 
     /// Rejects passwords in this process, and the logins that were obtained with one.
     pub fn turn_passwords_off(&self) {
-        self.authenticator.turn_passwords_off();
+        self.services.authenticator.turn_passwords_off();
     }
 
     /// Whether there are users.
@@ -59,7 +50,7 @@ impl Users {
     /// # Errors
     /// The store fails.
     pub fn has_users(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(self.reader.objects(&all(1, 0)).await?.total > 0) })
+        Box::pin(async move { Ok(self.services.reader.objects(&all(1, 0)).await?.total > 0) })
     }
 
     /// Creates the first user, an admin. Nobody can log in yet, so the calling code must decide who may do
@@ -79,7 +70,7 @@ impl Users {
             let new = NewUser { username: username.to_owned(), password, role: Role::Admin };
             let object = self.new_user(new).await?;
             let record = AuditRecord {
-                at: self.clock.now(),
+                at: self.services.clock.now(),
                 actor: object.id.clone(),
                 project: None,
                 action: "users:BootstrapUser".to_owned(),
@@ -130,7 +121,7 @@ impl Users {
                 principal,
                 &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)),
             )?;
-            let page = self.reader.objects(&all(limit, offset)).await?;
+            let page = self.services.reader.objects(&all(limit, offset)).await?;
             let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
             Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })
         })
@@ -180,7 +171,7 @@ impl Users {
             }
             let user = self.user(id).await?;
             check_is_local(&user)?;
-            let policy_ids = names::policy_ids(&*self.reader, &policy_ids).await?;
+            let policy_ids = names::policy_ids(&*self.services.reader, &policy_ids).await?;
             let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 policy_ids.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
@@ -206,9 +197,9 @@ impl Users {
         source: &'a str,
     ) -> BoxFuture<'a, Result<Login, ControlError>> {
         Box::pin(async move {
-            let now = self.clock.now();
-            let user = self.authenticator.verify_password(username, password, source, now).await?;
-            let (pending, token) = self.authenticator.new_login(ids::mint("login"), source, now);
+            let now = self.services.clock.now();
+            let user = self.services.authenticator.verify_password(username, password, source, now).await?;
+            let (pending, token) = self.services.authenticator.new_login(ids::mint("login"), source, now);
             let seen = user.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // The password may have changed during the check, and this login would outlive that change.
@@ -252,12 +243,16 @@ impl Users {
 
     /// The id of a user. Names are looked up only for an admin, since a refusal shows the id.
     async fn id_for(&self, principal: &Principal, user: &str) -> Result<String, ControlError> {
-        if principal.is_admin() { names::user_id(&*self.reader, user).await } else { Ok(user.to_owned()) }
+        if principal.is_admin() {
+            names::user_id(&*self.services.reader, user).await
+        } else {
+            Ok(user.to_owned())
+        }
     }
 
     pub fn user<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<UserRecord, ControlError>> {
         Box::pin(async move {
-            let found = UserRecord::load(&*self.reader, id).await?;
+            let found = UserRecord::load(&*self.services.reader, id).await?;
             found.ok_or_else(|| ControlError::not_found("User", id))
         })
     }
@@ -265,7 +260,7 @@ impl Users {
     /// Validates a new user and builds the object to store, with the password hashed.
     async fn new_user(&self, new: NewUser) -> Result<NewObject, ControlError> {
         check_text("username", &new.username, MAX_USERNAME_CHARS)?;
-        Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
+        Ok(self.services.authenticator.new_user(ids::mint("user"), new).await?)
     }
 
     /// Stores a user with its audit record, if `admit` succeeds in the same transaction.

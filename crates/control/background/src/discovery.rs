@@ -6,7 +6,7 @@ use crate::health::HealthMonitor;
 use crate::managed_secrets::ManagedSecrets;
 use crate::nested_roots::NestedRoots;
 use formwork_access::actors::system_principal;
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::records::reaped::ReapedTargets;
@@ -22,13 +22,13 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::roots::Root;
 use formwork_deploy::shared::secrets::former_secrets;
 use formwork_engine::versions::VersionChoice;
-use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
+use formwork_engine::{DiscoverRequest, Undiscovered};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::{TargetTypes, TypeCatalog};
-use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encode_over};
+use formwork_services::types::catalog::TargetTypes;
+use formwork_store_core::{DomainTx, NewObject, Record as _, Store, encode_over};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -75,33 +75,27 @@ impl DiscoveryReport {
 
 /// Finds unmanaged resources on targets and records them.
 pub struct Discovery {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     health: Arc<HealthMonitor>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
-    clock: Arc<dyn Clock>,
 }
 
 impl Discovery {
     pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
         authoriser: &Arc<Authoriser>,
         health: &Arc<HealthMonitor>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
             health: health.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
+            store: store.clone(),
             pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-            clock: services.clock.clone(),
         }
     }
 
@@ -143,14 +137,14 @@ impl Discovery {
             if target.is_none() {
                 closed.extend(
                     formwork_commands::records::selection::targets_of_others(
-                        &*self.reader,
+                        &*self.services.reader,
                         principal,
                         &project,
                     )
                     .await?,
                 );
             }
-            let mut rows = self.reader.rows(&target_stack(&project)).await?;
+            let mut rows = self.services.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
             ReapedTargets::among(&rows).check_none_of(target.map(TargetName::from).as_ref())?;
             let wanted = |row: &&Row| {
@@ -166,10 +160,10 @@ impl Discovery {
             }
             if !patterns.is_empty() {
                 let types: Vec<TargetTypes> =
-                    targets.iter().map(|target| self.catalog.types_at(target)).collect();
+                    targets.iter().map(|target| self.services.catalog.types_at(target)).collect();
                 check_patterns(patterns, &types)?;
                 targets.retain(|target| {
-                    selected(self.catalog.types_at(target), patterns) != TargetTypes::default()
+                    selected(self.services.catalog.types_at(target), patterns) != TargetTypes::default()
                 });
             }
             let mut all = DiscoveryReport::default();
@@ -177,7 +171,7 @@ impl Discovery {
             for target in targets {
                 if target.is_reaped() {
                     all.leave_out(target, Failure::new(ErrorCode::TargetReaped, ReapedTargets::REASON));
-                } else if self.catalog.lacks_plugin_for(target) {
+                } else if self.services.catalog.lacks_plugin_for(target) {
                     all.leave_out(target, Failure::new(ErrorCode::PluginUnavailable, "no plugin serves it"));
                 } else {
                     self.discover_at(principal, &project, target, patterns, &mut secrets, &mut all).await?;
@@ -201,9 +195,9 @@ impl Discovery {
         Box::pin(async move {
             let mut all = None;
             let mut next = BTreeMap::new();
-            for project in self.projects.ids().await? {
+            for project in project_ids(&self.services).await? {
                 // A failure in one project must not stop the others.
-                let mut targets = self.reader.rows(&target_stack(&project)).await.unwrap_or_else(|error| {
+                let mut targets = self.services.reader.rows(&target_stack(&project)).await.unwrap_or_else(|error| {
                     tracing::warn!(%project, error = &error as &dyn std::error::Error, "discovery failed");
                     Vec::new()
                 });
@@ -214,7 +208,7 @@ impl Discovery {
                 for target in targets {
                     // A changed target has a new generation, and so no timer: it is scanned soon.
                     let key = (target.id.clone(), target.generation);
-                    let now = self.clock.now();
+                    let now = self.services.clock.now();
                     let mut due =
                         timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
                     if due <= now {
@@ -231,7 +225,7 @@ impl Discovery {
                             let error = &error as &dyn std::error::Error;
                             tracing::warn!(%project, target = %target.label, error, "discovery failed");
                         }
-                        due = self.clock.now().plus(interval);
+                        due = self.services.clock.now().plus(interval);
                     }
                     next.insert(key, due);
                 }
@@ -257,11 +251,11 @@ impl Discovery {
         let earlier = self.earlier_docs(project, target).await?;
         let mut request = self.discover_request(clearance, project, target, &earlier, secrets).await?;
         // The request has chosen the provider's version, and with it the types.
-        let types = selected(self.catalog.types_at(target), patterns);
+        let types = selected(self.services.catalog.types_at(target), patterns);
         request.types.clone_from(&types.listed);
         let discoveries = self.pipeline.observer.discover(clearance, request).await?;
         // If the target changed during the scan, the results may describe another location.
-        let now = self.reader.row(&target.id).await?;
+        let now = self.services.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
             let message = "the target was changed during the scan: try again";
             all.leave_out(target, Failure::new(ErrorCode::OperationInProgress, message));
@@ -274,7 +268,7 @@ impl Discovery {
         let mut coverage = TargetCoverage::of(target.label.as_str(), types, &discoveries);
         // Such a type has no objects of its own: its effects on those that it covers are found singly.
         if !coverage.types.listed.is_empty() {
-            coverage.types.unlistable.retain(|name| self.catalog.hints().coverage(name).is_empty());
+            coverage.types.unlistable.retain(|name| self.services.catalog.hints().coverage(name).is_empty());
         }
         for left_out in discoveries.left_out {
             complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
@@ -284,7 +278,7 @@ impl Discovery {
         let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
-            withhold_content(&mut doc, self.catalog.hints());
+            withhold_content(&mut doc, self.services.catalog.hints());
             if nested.is_in_inner(&doc) || !doc.is_unmanaged(project, &mut scopes).await? {
                 continue;
             }
@@ -315,12 +309,13 @@ impl Discovery {
         docs: &mut Vec<UnmanagedDoc>,
         scopes: &mut Scopes<'_>,
     ) -> Result<(), ControlError> {
-        let global = docs.iter().filter(|doc| self.catalog.hints().is_global(doc.type_name.as_str()));
+        let global =
+            docs.iter().filter(|doc| self.services.catalog.hints().is_global(doc.type_name.as_str()));
         let global: BTreeMap<_, _> = global.map(|doc| ((&doc.type_name, &doc.native_id), doc)).collect();
         if global.is_empty() {
             return Ok(());
         }
-        let mut others = self.reader.rows(&target.stack).await?;
+        let mut others = self.services.reader.rows(&target.stack).await?;
         others.retain(|other| {
             other.id != target.id && other.as_target().is_discoverable() && !other.is_reaped()
         });
@@ -346,19 +341,19 @@ impl Discovery {
         project: &ProjectId,
         target: &Row,
     ) -> Result<Vec<UnmanagedDoc>, ControlError> {
-        let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
+        let found = self.services.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
         Ok(found.iter().map(UnmanagedDoc::read).filter_map(reported).collect())
     }
 
     /// A target's roots, compared with those of the targets of every project.
     async fn nested_roots(&self, target: &Row) -> Result<NestedRoots<'_>, ControlError> {
-        let hints = self.catalog.hints();
+        let hints = self.services.catalog.hints();
         let mut nested = NestedRoots::new(Root::all_of(target, hints));
         if nested.is_empty() {
             return Ok(nested);
         }
-        for project in self.projects.ids().await? {
-            let targets = self.reader.rows(&target_stack(&project)).await?;
+        for project in project_ids(&self.services).await? {
+            let targets = self.services.reader.rows(&target_stack(&project)).await?;
             for other in targets.iter().flat_map(|target| Root::all_of(target, hints)) {
                 nested.add(&other);
             }
@@ -390,9 +385,11 @@ impl Discovery {
         }
         // Versions may spell an object's id differently, so those of the target's stacks serve if no lock file names one.
         self.pipeline.versions.adopt(rows.iter().map(|row| row.stack.clone()).collect()).await?;
-        secrets.update(&*self.reader, &self.pipeline.locator, project, self.catalog.hints()).await?;
+        secrets
+            .update(&*self.services.reader, &self.pipeline.locator, project, self.services.catalog.hints())
+            .await?;
         // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
-        let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
+        let mut secret_paths = former_secrets::load(&*self.services.reader, project).await?;
         for (type_name, digests) in &secrets.digests {
             secret_paths.add_digests(type_name, &Vec::from_iter(digests.clone()));
         }
@@ -402,7 +399,7 @@ impl Discovery {
             trace: principal.trace.clone(),
             target: Some(target.clone()),
             types: Vec::new(),
-            catalog: self.catalog.clone(),
+            catalog: self.services.catalog.clone(),
             managed,
             labels,
             secret_paths,
@@ -418,7 +415,7 @@ impl Discovery {
         docs: &[UnmanagedDoc],
     ) -> Result<(), ControlError> {
         let query = records(project, Some(target.label.as_str()));
-        let catalog = self.catalog.clone();
+        let catalog = self.services.catalog.clone();
         let mut new: BTreeMap<String, (UnmanagedDoc, NewObject)> = BTreeMap::new();
         for doc in docs {
             let object = doc.record(project);

@@ -6,7 +6,7 @@
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_engine::{Clock, Reachability};
+use formwork_engine::Reachability;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::{reported, to_replace};
 use formwork_services::services::Services;
@@ -175,27 +175,22 @@ pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bo
 
 /// Records whether targets answer reads, and reports their health.
 pub struct HealthMonitor {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
-    clock: Arc<dyn Clock>,
 }
 
 impl HealthMonitor {
-    pub fn new(services: &Services, pipeline: &Arc<Pipeline>) -> Self {
-        Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            pipeline: pipeline.clone(),
-            clock: services.clock.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { services: services.clone(), store: store.clone(), pipeline: pipeline.clone() }
     }
 
     /// The health of a target.
     pub async fn of_target(&self, target: &Row) -> Result<TargetHealth, ControlError> {
-        let samples = Samples::load(&*self.reader, &record_id(&target.id)).await?.map(|record| record.doc);
+        let samples =
+            Samples::load(&*self.services.reader, &record_id(&target.id)).await?.map(|record| record.doc);
         let samples = samples.filter(|samples| samples.generation == target.generation || target.is_reaped());
-        let state = samples.map(|samples| samples.state(outage_limit(target), self.clock.now()));
+        let state = samples.map(|samples| samples.state(outage_limit(target), self.services.clock.now()));
         Ok(TargetHealth {
             state: if target.is_reaped() { HealthState::Reaped } else { state.unwrap_or_default() },
             last_seen_at: samples.and_then(|samples| samples.last_seen_at),
@@ -210,7 +205,7 @@ impl HealthMonitor {
         target: &Row,
         seen: Reachability,
     ) -> Result<(), ControlError> {
-        let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else {
+        let Some(sample) = Samples::one(target.generation, seen, self.services.clock.now()) else {
             return self.delete_if_damaged(target).await;
         };
         if seen == Reachability::Reachable {
@@ -241,7 +236,7 @@ impl HealthMonitor {
 
     /// Whether a target's record is damaged, which is logged.
     pub(crate) async fn is_damaged(&self, target: &Row) -> Result<bool, ControlError> {
-        let record = self.reader.object(&record_id(&target.id)).await?;
+        let record = self.services.reader.object(&record_id(&target.id)).await?;
         Ok(record.is_some_and(|record| reported(Samples::from_document(&record.id, &record.doc)).is_none()))
     }
 }

@@ -12,8 +12,6 @@ use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::services::attendance::Attendance;
-use formwork_services::services::engine::RunningOperations;
 use formwork_store_core::{
     DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
 };
@@ -25,24 +23,14 @@ const ID: &str = InstanceRecord::ID;
 
 /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
 pub struct Instance {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    runs: RunningOperations,
     restorer: Arc<Restorer>,
-    attendance: Arc<Attendance>,
-    key: InstanceKey,
 }
 
 impl Instance {
-    pub fn new(services: &Services, restorer: &Arc<Restorer>) -> Self {
-        Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            runs: services.runs.clone(),
-            restorer: restorer.clone(),
-            attendance: services.attendance.clone(),
-            key: services.key.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, restorer: &Arc<Restorer>) -> Self {
+        Self { services: services.clone(), store: store.clone(), restorer: restorer.clone() }
     }
 
     /// Makes one small read of the store. Returns whether this process still has the store's instance key.
@@ -50,7 +38,9 @@ impl Instance {
     /// # Errors
     /// The store fails.
     pub fn probe_store(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id())) })
+        Box::pin(async move {
+            Ok(key_of_store(&*self.services.reader).await?.is_none_or(|id| id == self.services.key.id()))
+        })
     }
 
     /// Resumes the unfinished operations of dead processes, and returns their ids. It also sees to the restores that
@@ -64,8 +54,8 @@ impl Instance {
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             // A server that outlived a rotation of the key could not decrypt what it takes over.
-            claim(&*self.store, &self.key).await?;
-            let handles = self.runs.recover(is_dead).await?;
+            claim(&*self.store, &self.services.key).await?;
+            let handles = self.services.runs.recover(is_dead).await?;
             self.restorer.attend_all().await?;
             Ok(handles.iter().map(|handle| handle.id().clone()).collect())
         })
@@ -79,16 +69,18 @@ impl Instance {
     pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<InterruptedOperation>, ControlError>> {
         Box::pin(async move {
             let mut interrupted = Vec::new();
-            for open in self.runs.interrupted().await? {
+            for open in self.services.runs.interrupted().await? {
                 match open.record {
-                    Ok(record) => interrupted.push(InterruptedOperation::load(&*self.reader, record).await?),
+                    Ok(record) => {
+                        interrupted.push(InterruptedOperation::load(&*self.services.reader, record).await?)
+                    }
                     Err(error) => {
                         tracing::error!(operation = %open.id, %error, "an operation can't be recovered");
                     }
                 }
             }
             for apply in self.restorer.abandoned().await? {
-                interrupted.push(InterruptedOperation::load(&*self.reader, apply).await?);
+                interrupted.push(InterruptedOperation::load(&*self.services.reader, apply).await?);
             }
             Ok(interrupted)
         })
@@ -103,7 +95,7 @@ impl Instance {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
         Box::pin(async move {
-            let pending = self.runs.pending_undos(id).await?;
+            let pending = self.services.runs.pending_undos(id).await?;
             Ok(pending.map(|(plan, undos)| PendingRollback::of(&plan, undos)).unwrap_or_default())
         })
     }
@@ -131,7 +123,7 @@ impl Instance {
     ) -> BoxFuture<'a, Result<Option<OperationHandle>, ControlError>> {
         Box::pin(async move {
             self.restorer.take_up(apply, deletes).await?;
-            Ok(self.runs.handle(&restore_id(apply)))
+            Ok(self.services.runs.handle(&restore_id(apply)))
         })
     }
 
@@ -140,7 +132,7 @@ impl Instance {
     /// # Errors
     /// The store fails.
     pub fn owes_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(RestoreNote::of(&*self.reader, apply).await?.is_some()) })
+        Box::pin(async move { Ok(RestoreNote::of(&*self.services.reader, apply).await?.is_some()) })
     }
 
     /// The report on the restore of an apply; `None` unless that has failed with `--on-failure restore`.
@@ -152,7 +144,7 @@ impl Instance {
         apply: &'a OperationId,
     ) -> BoxFuture<'a, Result<Option<RestoreReport>, ControlError>> {
         Box::pin(async move {
-            let Some(record) = self.reader.operation(apply).await? else { return Ok(None) };
+            let Some(record) = self.services.reader.operation(apply).await? else { return Ok(None) };
             self.restorer.report(&record).await
         })
     }
@@ -163,19 +155,19 @@ impl Instance {
     /// The store fails.
     pub fn has_failed_step<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
-            let failure = self.reader.operation(id).await?.and_then(|record| record.failure);
+            let failure = self.services.reader.operation(id).await?.and_then(|record| record.failure);
             Ok(failure.is_some_and(|failure| failure.code != ErrorCode::Canceled.as_str()))
         })
     }
 
     /// The handle of an operation, if it runs in this process.
     pub fn handle(&self, id: &OperationId) -> Option<OperationHandle> {
-        self.runs.handle(id)
+        self.services.runs.handle(id)
     }
 
     /// Whether this process is going to restore an apply if that fails, or is planning such a restore.
     pub fn attends_apply(&self) -> bool {
-        !self.attendance.is_empty()
+        !self.services.attendance.is_empty()
     }
 
     /// Resumes one interrupted operation. Returns `None` if another process was first, or it can't be read.
@@ -187,14 +179,14 @@ impl Instance {
         id: &'a OperationId,
         resumption: Resumption,
     ) -> BoxFuture<'a, Result<Option<OperationHandle>, ControlError>> {
-        Box::pin(async move { Ok(self.runs.resume(id, resumption).await?) })
+        Box::pin(async move { Ok(self.services.runs.resume(id, resumption).await?) })
     }
 
     /// Shuts the engine down. No new work starts, calls in flight have `grace` to finish, and the rest is left for
     /// recovery.
     pub fn shutdown(&self, grace: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.runs.shutdown(grace).await;
+            self.services.runs.shutdown(grace).await;
         })
     }
 }

@@ -9,7 +9,7 @@ use formwork_core_model::{OwnerId, Timestamp};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::to_replace;
 use formwork_services::services::Services;
-use formwork_store_core::{DomainTx, Reader, Record, Store};
+use formwork_store_core::{DomainTx, Record, Store};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,14 +41,14 @@ impl Record for LeaseTable {
 
 /// Assigns each background job to one of the agents that share a store.
 pub struct JobLeases {
+    services: Arc<Services>,
     instance: Arc<Instance>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
 }
 
 impl JobLeases {
-    pub fn new(services: &Services, instance: &Arc<Instance>) -> Self {
-        Self { instance: instance.clone(), store: services.store.clone(), reader: services.reader.clone() }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, instance: &Arc<Instance>) -> Self {
+        Self { services: services.clone(), instance: instance.clone(), store: store.clone() }
     }
 
     /// Takes or renews the leases of periodic jobs, and releases the owner's other leases. Returns the jobs that the
@@ -84,7 +84,7 @@ impl JobLeases {
 
     /// Whether a read of the store succeeds.
     pub fn reaches_store(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async move { self.reader.object(ID).await.is_ok() })
+        Box::pin(async move { self.services.reader.object(ID).await.is_ok() })
     }
 }
 

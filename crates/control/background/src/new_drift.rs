@@ -3,7 +3,7 @@
 use crate::watched_stacks::StackRef;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::records::FormaStacks;
+use formwork_commands::records::stacks::known_stack;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::template::Formations;
 use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp, sha256_hex};
@@ -12,6 +12,7 @@ use formwork_forma_model::is_forma_stack;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::records::writes::write_all;
+use formwork_services::services::Services;
 use formwork_services::services::notifier::{Notifier, some_names};
 use formwork_store_core::{DomainError, DomainTx, Store};
 use serde_json::json;
@@ -37,7 +38,7 @@ pub(crate) struct Behind {
 impl Behind {
     /// Compares a stack, which has these rows, with its upstreams. A damaged record must not stop a sync, and is only logged.
     pub(crate) async fn find(
-        stacks: &FormaStacks,
+        services: &Services,
         project: &ProjectId,
         stack: &StackRef,
         rows: &[Row],
@@ -45,20 +46,20 @@ impl Behind {
         if !is_forma_stack(&stack.id) {
             return None;
         }
-        Self::compare(stacks, project, &stack.name, rows).await.unwrap_or_else(|error| {
+        Self::compare(services, project, &stack.name, rows).await.unwrap_or_else(|error| {
             tracing::warn!(%error, stack = stack.name, "cannot compare a stack with its upstreams");
             None
         })
     }
 
     async fn compare(
-        stacks: &FormaStacks,
+        services: &Services,
         project: &ProjectId,
         label: &str,
         rows: &[Row],
     ) -> Result<Option<Self>, ControlError> {
-        let Some(record) = stacks.known_stack(project, label).await?.record else { return Ok(None) };
-        let mut upstreams = Upstreams::new(stacks, project).changed(&record.doc, rows).await?;
+        let Some(record) = known_stack(services, project, label).await?.record else { return Ok(None) };
+        let mut upstreams = Upstreams::new(services, project).changed(&record.doc, rows).await?;
         // Each apply of an upstream makes its outputs uncertain for a while, which is no news.
         upstreams.retain(|upstream| !upstream.is_uncertain);
         if upstreams.is_empty() {

@@ -6,10 +6,10 @@
 use crate::health::{HealthMonitor, HealthState};
 use crate::stack_policies::Redeclarer;
 use formwork_access::actors::{REAPER, system_principal};
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::project_ids;
 use formwork_access::stacks::{DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::records::FormaStacks;
+use formwork_commands::records::from_rows::rebuild_declarations;
 use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
@@ -21,7 +21,6 @@ use formwork_engine::{Reachability, Share};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,32 +43,26 @@ pub struct ReapReport {
 
 /// Reaps targets that have been unreachable for too long.
 pub struct Reaper {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    stacks: Arc<FormaStacks>,
     health: Arc<HealthMonitor>,
     redeclarer: Arc<Redeclarer>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
 }
 
 impl Reaper {
     pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
-        stacks: &Arc<FormaStacks>,
         health: &Arc<HealthMonitor>,
         redeclarer: &Arc<Redeclarer>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            stacks: stacks.clone(),
             health: health.clone(),
             redeclarer: redeclarer.clone(),
-            reader: services.reader.clone(),
             pipeline: pipeline.clone(),
         }
     }
@@ -81,7 +74,7 @@ impl Reaper {
     pub fn reap_everywhere(&self) -> BoxFuture<'_, Result<Vec<ReapReport>, ControlError>> {
         Box::pin(async move {
             let mut all = Vec::new();
-            for project in self.projects.ids().await? {
+            for project in project_ids(&self.services).await? {
                 match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
                     Ok(reaping) => all.extend(reaping),
                     Err(error) => {
@@ -114,7 +107,7 @@ impl Reaper {
                 .await?;
             // Skip the targets that the caller may not use.
             let closed = clearance.closed_targets(Purpose::Destroy).await?;
-            let mut targets = self.reader.rows(&target_stack(&project)).await?;
+            let mut targets = self.services.reader.rows(&target_stack(&project)).await?;
             targets.retain(|row| !closed.contains(row.label.as_str()));
             let mut due = Vec::new();
             for target in targets.iter().filter(|row| row.current.is_some()) {
@@ -132,7 +125,7 @@ impl Reaper {
                 .redeclarer
                 .redeclare(
                     clearance,
-                    marked_as_reaped(&project, self.stacks.rebuild_declarations(&project, &due).await?),
+                    marked_as_reaped(&project, rebuild_declarations(&self.services, &project, &due).await?),
                     &due,
                     named,
                 )
@@ -177,7 +170,7 @@ impl Reaper {
         }
         let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
         for stack in stacks {
-            if self.reader.lease(stack).await?.is_some() {
+            if self.services.reader.lease(stack).await?.is_some() {
                 return Ok(false);
             }
         }

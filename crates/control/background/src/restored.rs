@@ -8,7 +8,6 @@ use formwork_access::Authoriser;
 use formwork_access::authorise::AccessRequest;
 use formwork_commands::records::stacks::{StackDoc, paused as stacks};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
-use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::work::restored as records;
@@ -105,20 +104,14 @@ pub enum RestoreDecision {
 
 /// Lists, resumes and discards the work that a restore has paused.
 pub struct RestoredWork {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    key: InstanceKey,
-    clock: Arc<dyn Clock>,
 }
 
 impl RestoredWork {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            key: services.key.clone(),
-            clock: services.clock.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// The paused work of all projects. No permission is checked, so show it only to an admin.
@@ -149,9 +142,9 @@ impl RestoredWork {
             };
             let request = AccessRequest::global(action, Srn::any_global("automation"));
             let permit = self.authoriser.permit(principal, &request, "").await?;
-            let key = self.key.clone();
+            let key = self.services.key.clone();
             let actor = principal.actor.clone();
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let all = match verdict {
                     RestoreDecision::Resume => resumable(tx)?,

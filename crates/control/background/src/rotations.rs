@@ -3,15 +3,13 @@
 use crate::activity::Activity;
 use crate::stack_policies::PolicyAction;
 use formwork_access::actors::{ROTATOR, system_principal};
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::project_ids;
 use formwork_commands::formae::Formae;
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::stacks::StackRecord;
+use formwork_commands::records::stacks::{StackRecord, readable_with_types};
 use formwork_commands::rotate::Rotate;
 use formwork_core_model::generator::{KEY_PAIR, PASSWORD, generation, is_generator};
 use formwork_core_model::{ErrorCode, OperationId, ProjectId, Row, RowId, StackId, Timestamp};
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_reviews::Reviews;
 use formwork_reviews::proposal::Proposal;
@@ -20,7 +18,6 @@ use formwork_rules::Backoff;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::types::generator_type::{drawn_at, due_at};
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -61,30 +58,14 @@ struct WatchedGenerator {
 
 /// Runs the schedules of generators.
 pub struct RotationSchedules {
-    projects: Arc<ProjectRecords>,
-    stacks: Arc<FormaStacks>,
+    services: Arc<Services>,
     formae: Arc<Formae>,
     reviews: Arc<Reviews>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
 }
 
 impl RotationSchedules {
-    pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
-        stacks: &Arc<FormaStacks>,
-        formae: &Arc<Formae>,
-        reviews: &Arc<Reviews>,
-    ) -> Self {
-        Self {
-            projects: projects.clone(),
-            stacks: stacks.clone(),
-            formae: formae.clone(),
-            reviews: reviews.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-        }
+    pub fn new(services: &Arc<Services>, formae: &Arc<Formae>, reviews: &Arc<Reviews>) -> Self {
+        Self { services: services.clone(), formae: formae.clone(), reviews: reviews.clone() }
     }
 
     /// Starts the rotations that are due or unfinished. One that needs approval is submitted for review instead, with its
@@ -100,9 +81,10 @@ impl RotationSchedules {
         Box::pin(async move {
             let mut actions = Vec::new();
             let mut existing = BTreeSet::new();
-            for project in self.projects.ids().await? {
+            for project in project_ids(&self.services).await? {
                 let stacks =
-                    self.stacks.readable_with_types(&project, vec![PASSWORD.into(), KEY_PAIR.into()]).await?;
+                    readable_with_types(&self.services, &project, vec![PASSWORD.into(), KEY_PAIR.into()])
+                        .await?;
                 // A failure in one project must not stop the others, nor the generators that are known.
                 if let Err(error) = self.watch(&project, &stacks, timers).await {
                     let error = &error as &dyn std::error::Error;
@@ -140,7 +122,7 @@ impl RotationSchedules {
         if stacks.is_empty() {
             return Ok(());
         }
-        let activity = Activity::of(&*self.reader, project).await?;
+        let activity = Activity::of(&*self.services.reader, project).await?;
         let has_changed = timers.projects.get(project) != Some(&activity);
         for stack in stacks {
             let watched = timers.stacks.entry(stack.id.clone()).or_default();
@@ -165,16 +147,16 @@ impl RotationSchedules {
     /// Reads the generators of a stack, if an operation has ended there since they were last read. While its last operation
     /// runs, it is left for a later call.
     async fn watch_stack(&self, stack: &StackId, watched: &mut WatchedStack) -> Result<(), ControlError> {
-        let total = self.reader.operations(stack, 0, 0).await?.total;
+        let total = self.services.reader.operations(stack, 0, 0).await?.total;
         if watched.operations == Some(total) {
             watched.is_unreadable = false;
             return Ok(());
         }
-        let last = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
+        let last = self.services.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
         if last.is_some_and(|last| last.finished_at.is_none()) {
             return Ok(());
         }
-        let rows = self.reader.rows(stack).await?;
+        let rows = self.services.reader.rows(stack).await?;
         let mut earlier = std::mem::take(&mut watched.generators);
         for row in rows {
             if is_generator(&row.type_name) && row.current.is_some() {
@@ -199,7 +181,7 @@ impl RotationSchedules {
         generator: &mut WatchedGenerator,
         render: RenderPlan,
     ) -> Result<Option<OperationId>, ControlError> {
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let Some(object) = &generator.row.current else { return Ok(None) };
         let is_due = due_at(&object.sent, object).is_some_and(|due| due <= now);
         // An operator discarded the schedule after a backup was restored: it rests until the next draw.

@@ -4,17 +4,20 @@
 
 use crate::policy_schedule::{PolicyTimers, interval};
 use formwork_access::actors::{EXPIRER, RECONCILER, system_principal};
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::project_ids;
 use formwork_access::stacks::{APPLY, DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::destroy::{DestroyForma, DestroySelector};
 use formwork_commands::formae::Formae;
 use formwork_commands::planning::options::PlanOptions;
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner};
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::stacks::StackRecord;
+use formwork_commands::records::effects::confine_policy_run;
+use formwork_commands::records::from_rows::rebuild_declarations;
+use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::stacks::expiry::end;
+use formwork_commands::records::stacks::guests::policies_in;
 use formwork_commands::records::stacks::paused::check_not_paused;
+use formwork_commands::records::stacks::{StackRecord, readable_with_policies, stack_records};
 use formwork_commands::start::show_or_start;
 use formwork_core_model::{
     Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
@@ -26,13 +29,11 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,32 +53,24 @@ pub struct PolicyAction {
 
 /// Enforces the TTL and auto-reconcile policies of stacks.
 pub struct StackPolicies {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    stacks: Arc<FormaStacks>,
     formae: Arc<Formae>,
     redeclarer: Arc<Redeclarer>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
 }
 
 impl StackPolicies {
     pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
-        stacks: &Arc<FormaStacks>,
         formae: &Arc<Formae>,
         redeclarer: &Arc<Redeclarer>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            stacks: stacks.clone(),
             formae: formae.clone(),
             redeclarer: redeclarer.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
         }
     }
 
@@ -93,15 +86,15 @@ impl StackPolicies {
         Box::pin(async move {
             let mut actions = Vec::new();
             let mut existing = BTreeSet::new();
-            for project in self.projects.ids().await? {
+            for project in project_ids(&self.services).await? {
                 let mut named = None;
-                for stack in self.stacks.readable_with_policies(&project).await? {
+                for stack in readable_with_policies(&self.services, &project).await? {
                     existing.insert(stack.id.clone());
                     if stack.doc.policies_paused {
                         continue;
                     }
                     if named.is_none() {
-                        let read = self.stacks.policies_in(&project).await;
+                        let read = policies_in(&self.services, &project).await;
                         // A damaged named policy must not stop the policies of other projects.
                         if let Err(error) = &read {
                             let error = error as &dyn std::error::Error;
@@ -137,14 +130,14 @@ impl StackPolicies {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(principal, project, DESTROY).await?;
             authorise::check_allowed(principal, &stack_request(DESTROY, &project, "*"))?;
-            let named = self.stacks.policies_in(&project).await?;
+            let named = policies_in(&self.services, &project).await?;
             let mut actions = Vec::new();
-            for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+            for stack in stack_records(&self.services, &project, &Query::default(), "stack").await? {
                 if !authorise::may(principal, &stack_request(DESTROY, &project, &stack.doc.label)) {
                     continue;
                 }
                 let end = end(&named.acting_on(&stack.doc), stack.created_at);
-                let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
+                let Some(end) = end.filter(|end| end.at <= self.services.clock.now()) else { continue };
                 if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
                     let project = project.clone();
                     let stack = stack.doc.label;
@@ -169,10 +162,10 @@ impl StackPolicies {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(principal, project, APPLY).await?;
             authorise::check_allowed(principal, &stack_request(APPLY, &project, label))?;
-            let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
+            let stacks = stack_records(&self.services, &project, &Query::default(), "stack").await?;
             let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
-            let named = self.stacks.policies_in(&project).await?;
+            let named = policies_in(&self.services, &project).await?;
             if interval(&named.acting_on(&stack.doc)).is_none() {
                 let message = format!(
                     "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
@@ -193,7 +186,7 @@ impl StackPolicies {
         policies: &[&Json],
         timers: &mut PolicyTimers,
     ) -> Option<(&'static str, Result<OperationId, ControlError>)> {
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         if timers.is_backing_off(&stack.id, now) {
             return None;
         }
@@ -236,8 +229,8 @@ impl StackPolicies {
         if !timers.is_due(&stack.id, stack.created_at, interval, now) {
             return Ok(false);
         }
-        let total = self.reader.operations(&stack.id, 0, 0).await?.total;
-        let last = self.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
+        let total = self.services.reader.operations(&stack.id, 0, 0).await?.total;
+        let last = self.services.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
         let changed = last.and_then(|last| last.finished_at).unwrap_or(stack.created_at);
         Ok(timers.is_due(&stack.id, changed, interval, now))
     }
@@ -277,13 +270,13 @@ impl StackPolicies {
             .authoriser
             .authorise(principal, project, Purpose::Apply, effect.into())
             .await?;
-        self.stacks.confine_policy_run(clearance, project, &stack.doc.label).await?;
+        confine_policy_run(&self.services, clearance, project, &stack.doc.label).await?;
         self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
-        let reaped = self.stacks.reaped(project).await?;
-        let mut rows = self.reader.rows(&stack.id).await?;
+        let reaped = reaped_targets(&self.services, project).await?;
+        let mut rows = self.services.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
         let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), ..RequestScope::default() };
-        let mut resources = self.stacks.rebuild_declarations(project, &rows).await?;
+        let mut resources = rebuild_declarations(&self.services, project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
         self.redeclarer
             .redeclare(clearance, as_declared(project, stack, resources), &rows, own)

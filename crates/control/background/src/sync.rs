@@ -5,13 +5,12 @@ use crate::health::HealthMonitor;
 use crate::new_drift;
 use crate::sync_report::{SkipScope, Synchronized};
 use crate::sync_schedule::{Cadence, Candidate, SyncTimers};
-use crate::watched_stacks::{StackRef, WatchedStacks};
+use crate::watched_stacks::{StackRef, readable_watched_stacks, watched_stacks};
 use formwork_access::actors::system_principal;
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::{check_project_exists, project_ids};
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
@@ -19,16 +18,14 @@ use formwork_deploy::authorise::{Clearance, Effects, Purpose};
 use formwork_deploy::observe::drift::DriftFound;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::versions::VersionChoice;
-use formwork_engine::{Clock, Reachability, Registry, Share};
+use formwork_engine::{Reachability, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{Query, RESOURCES, SearchableRow};
 use formwork_services::services::Services;
-use formwork_services::services::engine::ProviderReads;
-use formwork_services::services::notifier::Notifier;
-use formwork_services::services::tally::{DriftChecks, Tally};
-use formwork_store_core::{ObservationWrite, Reader, Store};
+use formwork_services::services::tally::DriftChecks;
+use formwork_store_core::{ObservationWrite, Store};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
@@ -99,45 +96,27 @@ impl Group<'_> {
 
 /// Reads managed objects from their providers and records drift.
 pub struct Syncer {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    stacks: Arc<FormaStacks>,
     health: Arc<HealthMonitor>,
-    watched: Arc<WatchedStacks>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
-    providers: ProviderReads,
-    registry: Arc<Registry>,
-    clock: Arc<dyn Clock>,
-    tally: Arc<Tally>,
-    notifier: Arc<Notifier>,
 }
 
 impl Syncer {
     pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
         authoriser: &Arc<Authoriser>,
-        stacks: &Arc<FormaStacks>,
         health: &Arc<HealthMonitor>,
-        watched: &Arc<WatchedStacks>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            stacks: stacks.clone(),
             health: health.clone(),
-            watched: watched.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
+            store: store.clone(),
             pipeline: pipeline.clone(),
-            providers: services.providers.clone(),
-            registry: services.registry.clone(),
-            clock: services.clock.clone(),
-            tally: services.tally.clone(),
-            notifier: services.notifier.clone(),
         }
     }
 
@@ -156,9 +135,9 @@ impl Syncer {
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), PLAN).await?;
             authorise::check_allowed(principal, &stack_request(PLAN, &project, "*"))?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-            let stacks = self.watched.looked_at(principal, &project, &query).await?;
+            let stacks = watched_stacks(&self.services, principal, &project, &query).await?;
             if stacks.is_empty() {
-                self.projects.check_project_exists(&project).await?;
+                check_project_exists(&self.services, &project).await?;
             }
             self.sync_stacks(principal, &project, &stacks, |stack, row| {
                 query.passes(&SearchableRow { stack, row })
@@ -177,14 +156,14 @@ impl Syncer {
         cadence: &'a Cadence,
     ) -> BoxFuture<'a, Result<Option<Synchronized>, ControlError>> {
         Box::pin(async move {
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             if !cadence.is_on() || !timers.may_be_due(now) {
                 return Ok(None);
             }
             let mut all = Vec::new();
             let mut candidates = Vec::new();
             let only = timers.due_stacks(cadence, now);
-            for project in self.projects.ids().await? {
+            for project in project_ids(&self.services).await? {
                 let principal = system_principal(SYNC_ACTOR, &project);
                 match self.objects_of(&principal, &project, only.as_ref()).await {
                     Ok((stacks, found)) => {
@@ -214,7 +193,7 @@ impl Syncer {
                     Err(error) => log_failure(project, &error),
                 }
             }
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             for (row, answered) in &round.looked {
                 unseen.remove(row);
                 if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
@@ -234,13 +213,13 @@ impl Syncer {
         project: &ProjectId,
         only: Option<&BTreeSet<StackId>>,
     ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
-        let mut stacks = self.watched.readable(principal, project).await?;
+        let mut stacks = readable_watched_stacks(&self.services, principal, project).await?;
         stacks.retain(|stack| only.is_none_or(|only| only.contains(&stack.id)));
-        let reaped = self.stacks.reaped(project).await?;
+        let reaped = reaped_targets(&self.services, project).await?;
         let mut candidates = Vec::new();
         for batch in stacks.chunks(STACKS_PER_READ) {
             let ids: Vec<StackId> = batch.iter().map(|stack| stack.id.clone()).collect();
-            let mut rows = self.reader.rows_of_stacks(&ids).await?;
+            let mut rows = self.services.reader.rows_of_stacks(&ids).await?;
             rows.retain(|row| !reaped.hides(row));
             candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
         }
@@ -272,7 +251,7 @@ impl Syncer {
         let effects: Effects = stacks.iter().map(StackRef::effect).collect();
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
-        let targets = self.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
             clearance,
             project,
@@ -291,7 +270,7 @@ impl Syncer {
             all.add(one?);
         }
         let Synchronized { as_left: unchanged, changed, gone, failed, .. } = all;
-        self.tally.add_checks(DriftChecks { unchanged, changed, gone, failed });
+        self.services.tally.add_checks(DriftChecks { unchanged, changed, gone, failed });
         for target in &sync.targets {
             let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
             let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
@@ -312,9 +291,9 @@ impl Syncer {
     ) -> Result<Synchronized, ControlError> {
         let mut report = Synchronized::default();
         let (own_targets, mut rows): (Vec<Row>, Vec<Row>) =
-            self.reader.rows(&stack.id).await?.into_iter().partition(Row::is_target);
+            self.services.reader.rows(&stack.id).await?.into_iter().partition(Row::is_target);
         let behind = if rows.iter().any(|row| is_wanted(&stack.name, row)) {
-            new_drift::Behind::find(&self.stacks, sync.project, stack, &rows).await
+            new_drift::Behind::find(&self.services, sync.project, stack, &rows).await
         } else {
             None
         };
@@ -339,11 +318,11 @@ impl Syncer {
                     SkipScope::Target(object.target.name.to_string(), namespace(object.type_name.as_str()));
                 report.failed += 1;
                 report.unseen(place, 1, ReapedTargets::REASON);
-            } else if self.registry.plugin(&object.type_name).is_none() {
+            } else if self.services.registry.plugin(&object.type_name).is_none() {
                 let namespace = namespace(object.type_name.as_str());
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
-                let reason = self.registry.missing_version(&object.type_name);
+                let reason = self.services.registry.missing_version(&object.type_name);
                 report.unseen(
                     SkipScope::Namespace(namespace),
                     1,
@@ -366,8 +345,15 @@ impl Syncer {
             report.add(one?);
         }
         let findings = new_drift::Findings { seen: std::mem::take(&mut report.seen), behind };
-        new_drift::record(&*self.store, &self.notifier, sync.project, stack, findings, self.clock.now())
-            .await?;
+        new_drift::record(
+            &*self.store,
+            &self.services.notifier,
+            sync.project,
+            stack,
+            findings,
+            self.services.clock.now(),
+        )
+        .await?;
         Ok(report)
     }
 
@@ -379,7 +365,7 @@ impl Syncer {
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
         let needs_provider = rows.first().and_then(|row| row.current.as_ref()).is_some_and(|object| {
-            let plugin = self.registry.plugin(&object.type_name);
+            let plugin = self.services.registry.plugin(&object.type_name);
             plugin.is_some_and(|plugin| plugin.abilities(&object.type_name).plans)
         });
         let has_modules = rows.first().is_some_and(|row| is_module_call(&row.type_name));
@@ -389,9 +375,10 @@ impl Syncer {
             self.pipeline.locator.observing(sync.clearance, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
         let should_list =
-            sync.outage(&group.key).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+            sync.outage(&group.key).is_none() && self.services.reader.lease(&group.stack.id).await?.is_none();
         // An object that a list call confirms needs no read of its own.
-        let confirmed = if should_list { self.providers.confirm(&request).await } else { BTreeMap::new() };
+        let confirmed =
+            if should_list { self.services.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
         let mut report = self.store_seen(sync, &group, &listed, confirmed).await?;
@@ -430,7 +417,7 @@ impl Syncer {
         group: &Group<'_>,
         rows: &[Row],
     ) -> Result<Synchronized, ControlError> {
-        if self.reader.lease(&group.stack.id).await?.is_some() {
+        if self.services.reader.lease(&group.stack.id).await?.is_some() {
             let mut report = Synchronized::default();
             report.skip_busy(group.stack, rows.len());
             return Ok(report);
@@ -467,7 +454,7 @@ impl Syncer {
             .observer
             .conceal_synced(sync.clearance, sync.project, rows, &mut observed, &mut found)
             .await?;
-        let is_held = self.reader.lease(&stack.id).await?.is_some();
+        let is_held = self.services.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();
         for row in rows {
             let Some(seen) = observed.remove(&row.id) else { continue };
@@ -502,7 +489,7 @@ impl Syncer {
 
     /// Whether an operation has changed a row since it was read.
     async fn was_changed(&self, row: &Row) -> Result<bool, ControlError> {
-        let now = self.reader.row(&row.id).await?;
+        let now = self.services.reader.row(&row.id).await?;
         let object = |row: &Row| row.current.as_ref().map(|object| object.native_id.clone());
         Ok(now.is_none_or(|now| now.generation != row.generation || object(&now) != object(row)))
     }

@@ -2,10 +2,9 @@
 
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_commands::records::FormaStacks;
 use formwork_commands::records::formations::{FormationRecord, live_formations, live_in};
 use formwork_commands::records::selection::{covers_formation, covers_stack};
-use formwork_commands::records::stacks::StackRecord;
+use formwork_commands::records::stacks::{StackRecord, readable_stacks, stack_records};
 use formwork_core_model::{ProjectId, StackId};
 use formwork_deploy::authorise::Effect;
 use formwork_forma_model::is_forma_stack;
@@ -14,8 +13,6 @@ use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::records::damaged::reported;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
-use std::sync::Arc;
 
 /// The id and name of a stack or formation whose objects are to be read.
 pub struct StackRef {
@@ -34,41 +31,29 @@ impl StackRef {
     }
 }
 
-/// Lists the stacks of both front ends that syncs and drift reports cover.
-pub struct WatchedStacks {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
+/// The forma stacks and formations of a project that the principal may plan.
+pub async fn watched_stacks(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+    query: &Query,
+) -> Result<Vec<StackRef>, ControlError> {
+    let stacks = stack_records(services, project, query, "stack").await?;
+    let mut formations = live_formations(&*services.reader, project).await?;
+    formations.retain(|formation| query.allows("stack", &formation.doc.name));
+    plannable(principal, project, stacks, formations, &query.only("stack").unwrap_or_default())
 }
 
-impl WatchedStacks {
-    pub fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone() }
-    }
-
-    /// The forma stacks and formations of a project that the principal may plan.
-    pub async fn looked_at(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        query: &Query,
-    ) -> Result<Vec<StackRef>, ControlError> {
-        let stacks = self.stacks.stack_records(project, query, "stack").await?;
-        let mut formations = live_formations(&*self.reader, project).await?;
-        formations.retain(|formation| query.allows("stack", &formation.doc.name));
-        plannable(principal, project, stacks, formations, &query.only("stack").unwrap_or_default())
-    }
-
-    /// The same for background work, which logs a damaged record and goes on with the others.
-    pub async fn readable(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-    ) -> Result<Vec<StackRef>, ControlError> {
-        let stacks = self.stacks.readable_stacks(project).await?;
-        let objects = self.reader.objects(&live_in(project)).await?.items;
-        let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
-        plannable(principal, project, stacks, formations, &[])
-    }
+/// The same for background work, which logs a damaged record and goes on with the others.
+pub async fn readable_watched_stacks(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+) -> Result<Vec<StackRef>, ControlError> {
+    let stacks = readable_stacks(services, project).await?;
+    let objects = services.reader.objects(&live_in(project)).await?.items;
+    let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
+    plannable(principal, project, stacks, formations, &[])
 }
 
 /// Keeps the stacks and formations that the principal may plan and that the request's selection covers.

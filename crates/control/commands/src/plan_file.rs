@@ -12,9 +12,11 @@ use crate::destroy::saved_destroy::{SavedDestroy, declared_roots};
 use crate::formae::Formae;
 use crate::planning::lookups::SavedRead;
 use crate::planning::shared_targets::shared_targets;
+use crate::records::effects::sign_policies;
 use crate::records::stacks::origin::{Origin, Owners};
-use crate::records::stacks::{NamedStack, labels_of};
+use crate::records::stacks::{NamedStack, labels_of, stacks_labelled};
 use crate::start::{AppliedForma, PlannedForma, show_or_start};
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
@@ -25,6 +27,7 @@ use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::describe::changes::StoredSettings;
+use formwork_deploy::shared::history::confirmations::latest_confirmations;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
 use formwork_engine::progress::{self, Phase};
@@ -145,7 +148,7 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(principal, request.project_id.as_ref())?;
-            let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
+            let after_operation = SavedAt::latest_operation(&*self.services.reader, &project).await?;
             let mut earlier_outputs = self.saved_lookups.own_outputs(&project, &request.forma).await?;
             let Narrowed { request, unchanged } = narrow(self, principal, &project, request, intent).await?;
             let request = &*request;
@@ -161,8 +164,10 @@ impl Formae {
             let of_rows = preview.prepared.rows.iter().map(|row| row.stack.clone());
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
-            let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
-            let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
+            let concealed =
+                preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.services.key);
+            let snapshot =
+                plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
             let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
             let planned = PlannedForma {
                 lookups: request.forma.lookups.clone(),
@@ -173,16 +178,16 @@ impl Formae {
             if planned.is_rejected {
                 return Ok((planned, None));
             }
-            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
+            let stacks = stacks_labelled(&self.services, &project, &labels_of(&planned.plan)).await?;
             let sealed_plan = concealed.is_some().then(|| Plan::clone(&planned.plan));
             let public = PublicPart {
                 formwork_plan: FORMAT,
                 composition: planned.composition.clone(),
                 lookups: request.forma.lookups.clone(),
                 roots: Vec::new(),
-                instance: self.key.id(),
+                instance: self.services.key.id(),
                 project_id: project,
-                created_at: self.clock.now(),
+                created_at: self.services.clock.now(),
                 mode: request.mode,
                 force: request.options.force,
                 plan_hash: planned.hash,
@@ -225,7 +230,7 @@ impl Formae {
         Box::pin(async move {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
-            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
+            let after_operation = Some(SavedAt::latest_operation(&*self.services.reader, &project).await?);
             let planned = self.destroy_once(principal, &request, Intent::Save).await?.planned;
             if planned.is_rejected {
                 return Ok((planned, None));
@@ -235,9 +240,9 @@ impl Formae {
                 composition: planned.composition.clone(),
                 lookups: Vec::new(),
                 roots: declared_roots(&request, &planned.plan),
-                instance: self.key.id(),
+                instance: self.services.key.id(),
                 project_id: planned.plan.project.clone(),
-                created_at: self.clock.now(),
+                created_at: self.services.clock.now(),
                 mode: Mode::Reconcile,
                 force: false,
                 plan_hash: planned.hash,
@@ -245,8 +250,7 @@ impl Formae {
             };
             let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
             let changed = self.pipeline.describer.changed_parts(&planned.plan, &planned.changes);
-            let confirmations =
-                self.pipeline.confirmations.latest_confirmations(&planned.plan.project, &changed).await?;
+            let confirmations = latest_confirmations(&self.services, &planned.plan.project, &changed).await?;
             let saved = Saved {
                 inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
                 own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
@@ -263,8 +267,9 @@ impl Formae {
         rest: &Saved<SealedPart>,
     ) -> Result<String, ControlError> {
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
-        let seal =
-            |under: &Json, slot: &str, value: &[u8]| self.key.seal(&associated_data(under, slot), value);
+        let seal = |under: &Json, slot: &str, value: &[u8]| {
+            self.services.key.seal(&associated_data(under, slot), value)
+        };
         let slots = secrets.iter().map(|(slot, secret)| {
             (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
         });
@@ -321,22 +326,21 @@ impl Formae {
             // Whoever applies the file needs all permissions that its plan needed.
             clearance.authorise(rest.effects).await?;
             self.pipeline.assessor.restore_versions(&public.plan, &inputs).await?;
-            self.stacks.sign_policies(clearance, &project, &mut inputs.records).await?;
-            self.projects.check_project_exists(&project).await?;
+            sign_policies(&self.services, clearance, &project, &mut inputs.records).await?;
+            check_project_exists(&self.services, &project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
             if let Some(owners) = &rest.owners {
                 owners.check_unchanged(&NamedStack::docs(
-                    &self.stacks.stacks_labelled(&project, &labels).await?,
+                    &stacks_labelled(&self.services, &project, &labels).await?,
                 ))?;
             }
             if let Some(origin) = &rest.origin {
-                origin.check_shared(
-                    shared_targets(&*self.reader, &self.catalog, clearance, origin, &public.plan).await?,
-                )?;
+                origin
+                    .check_shared(shared_targets(&self.services, clearance, origin, &public.plan).await?)?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
-                rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
+                rows.extend(progress::during(Phase::LoadingState, self.services.reader.rows(stack)).await?);
             }
             inputs.check_rows_unchanged(&public.plan, &rows)?;
             self.saved_lookups
@@ -402,7 +406,7 @@ impl Formae {
         }
         let edited = || refused("it was damaged or edited; plan again");
         let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
-        if instance != self.key.id() {
+        if instance != self.services.key.id() {
             return Err(ControlError::new(
                 ErrorCode::PlanFromAnotherInstance,
                 "The plan file was made by another instance: only the instance that made a plan can apply \
@@ -412,13 +416,15 @@ impl Formae {
         // Remove the parts in reverse order of writing, since each is bound to the document without it.
         let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
         let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
-        let rest = self.key.open_own(&associated_data(&document, REST), &rest).map_err(|_| edited())?;
+        let rest =
+            self.services.key.open_own(&associated_data(&document, REST), &rest).map_err(|_| edited())?;
         let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
         let slots: Vec<(SlotId, Sealed)> =
             serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
         let mut secrets = SecretSlots::new();
         for (slot, sealed) in &slots {
             let opened = self
+                .services
                 .key
                 .open_own(&associated_data(&document, slot.as_str()), sealed)
                 .map_err(|_| edited())?;

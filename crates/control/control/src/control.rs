@@ -11,7 +11,6 @@ use formwork_access::Authoriser;
 use formwork_access::audit_log::AuditLog;
 use formwork_access::authenticate::{Authentication, PlatformDirectory};
 use formwork_access::logins::Logins;
-use formwork_access::projects::ProjectRecords;
 use formwork_access::sign_on::{IdentityProviders, SignIn, SignOnRules};
 use formwork_access::tokens::Tokens;
 use formwork_access::users::Users;
@@ -24,14 +23,11 @@ use formwork_background::restored::{RestoredWork, pause_restored};
 use formwork_background::rotations::RotationSchedules;
 use formwork_background::stack_policies::{Redeclarer, StackPolicies};
 use formwork_background::sync::Syncer;
-use formwork_background::watched_stacks::WatchedStacks;
 use formwork_commands::conventions::FrontEndConventions;
 use formwork_commands::formae::{Formae, State};
 use formwork_commands::operations::Operations;
 use formwork_commands::planning::FormaPlanner;
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::formations::names::FormationNames;
-use formwork_commands::template::{FormationRecords, FormationViews, Formations, Templates};
+use formwork_commands::template::{FormationViews, Formations, Templates};
 use formwork_core_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_deploy::authorise::host::HostGuard;
 use formwork_deploy::pipeline::Pipeline;
@@ -193,7 +189,8 @@ impl Control {
             );
             let default_project = default_project(&*store).await?.id;
             let catalog = TypeCatalog::new(Platform::catalog(), custom, declared, hints, namespaces);
-            let services = Services {
+            let services = Arc::new(Services {
+                conventions: &FrontEndConventions,
                 attendance,
                 authenticator,
                 notifier,
@@ -202,10 +199,8 @@ impl Control {
                 providers: ProviderReads::new(engine.clone()),
                 limits: options.limits,
                 tally: Arc::default(),
-                store,
                 reader,
                 registry,
-                platform,
                 schemas,
                 writer,
                 installed,
@@ -214,97 +209,65 @@ impl Control {
                 key,
                 clock,
                 default_project,
-            };
-            let pipeline = Arc::new(Pipeline::new(&services, &engine, &FrontEndConventions));
-            Ok(Arc::new(Self::assemble(&services, &pipeline)))
+            });
+            let pipeline = Arc::new(Pipeline::new(&services, &store, &engine));
+            Ok(Arc::new(Self::assemble(&services, &store, &platform, &pipeline)))
         })
     }
 
-    /// Builds each part after the parts that it uses.
-    fn assemble(services: &Services, pipeline: &Arc<Pipeline>) -> Self {
-        let projects = Arc::new(ProjectRecords::new(services));
-        let authoriser = Arc::new(Authoriser::new(services, &projects));
-        let users = Arc::new(Users::new(services, &authoriser));
-        let tokens = Arc::new(Tokens::new(services, &authoriser));
-        let logins = Arc::new(Logins::new(services, &authoriser));
-        let formation_records = Arc::new(FormationRecords::new(services));
+    /// Builds each part after the parts that it uses. Only a part that is given `store` or `platform` writes by itself.
+    fn assemble(
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        platform: &Arc<Platform>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        let authoriser = Arc::new(Authoriser::new(services, store));
+        let users = Arc::new(Users::new(services, store, &authoriser));
+        let tokens = Arc::new(Tokens::new(services, store, &authoriser));
+        let logins = Arc::new(Logins::new(services, store, &authoriser));
         let templates = Arc::new(Templates::new(services, &authoriser, pipeline));
-        let formation_views =
-            Arc::new(FormationViews::new(services, &authoriser, &formation_records, &templates));
-        let formations = Arc::new(Formations::new(
-            services,
-            &projects,
-            &authoriser,
-            &formation_records,
-            &templates,
-            pipeline,
-        ));
-        let formation_names = Arc::new(FormationNames::new(services));
-        let stacks = Arc::new(FormaStacks::new(services));
-        let planner = Arc::new(FormaPlanner::new(services, &stacks, pipeline));
-        let formae = Arc::new(Formae::new(services, &projects, &authoriser, &stacks, &planner, pipeline));
-        let instance = Arc::new(Instance::new(services, &formae.restorer));
-        let health = Arc::new(HealthMonitor::new(services, pipeline));
-        let watched = Arc::new(WatchedStacks::new(services, &stacks));
+        let formation_views = Arc::new(FormationViews::new(services, &authoriser, &templates));
+        let formations =
+            Arc::new(Formations::new(services, store, platform, &authoriser, &templates, pipeline));
+        let planner = Arc::new(FormaPlanner::new(services, pipeline));
+        let formae = Arc::new(Formae::new(services, store, &authoriser, &planner, pipeline));
+        let instance = Arc::new(Instance::new(services, store, &formae.restorer));
+        let health = Arc::new(HealthMonitor::new(services, store, pipeline));
         let redeclarer = Arc::new(Redeclarer::new(&planner, pipeline));
-        let resources = Arc::new(Resources::new(services, &projects, &authoriser, pipeline));
-        let operations = Arc::new(Operations::new(services, &authoriser, pipeline));
-        let state =
-            Arc::new(State::new(services, &authoriser, &formation_names, &stacks, &planner, pipeline));
+        let resources = Arc::new(Resources::new(services, store, platform, &authoriser, pipeline));
+        let operations = Arc::new(Operations::new(services, store, &authoriser, pipeline));
+        let state = Arc::new(State::new(services, &authoriser, &planner, pipeline));
         let reviews =
-            Reviews::new(services, &authoriser, &formae, &state, &formations, &formation_records, pipeline);
-        let reviews = Arc::new(reviews);
+            Arc::new(Reviews::new(services, store, &authoriser, &formae, &state, &formations, pipeline));
         Self {
             authentication: Authentication::new(services),
             audit_log: AuditLog::new(services, &authoriser),
-            identity_providers: IdentityProviders::new(services, &authoriser),
-            sign_on_rules: SignOnRules::new(services, &authoriser),
-            sign_in: SignIn::new(services, &logins),
+            identity_providers: IdentityProviders::new(services, store, &authoriser),
+            sign_on_rules: SignOnRules::new(services, store, &authoriser),
+            sign_in: SignIn::new(services, store, &logins),
             types: ResourceTypes::new(services),
-            history: History::new(services, &operations, &stacks, &formation_records, pipeline),
+            history: History::new(services, &operations, pipeline),
             notifier: services.notifier.clone(),
-            overview: Overview::new(services, &stacks, &operations, pipeline),
-            rotation_schedules: RotationSchedules::new(services, &projects, &stacks, &formae, &reviews),
+            overview: Overview::new(services, &operations, pipeline),
+            rotation_schedules: RotationSchedules::new(services, &formae, &reviews),
             reviews,
             sent_code: pipeline.sent_code.clone(),
-            rules: Rules::new(services, &authoriser, pipeline),
-            sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, pipeline),
-            discovery: Discovery::new(services, &projects, &authoriser, &health, pipeline),
-            stack_policies: StackPolicies::new(
-                services,
-                &projects,
-                &authoriser,
-                &stacks,
-                &formae,
-                &redeclarer,
-            ),
-            reaper: Reaper::new(services, &projects, &authoriser, &stacks, &health, &redeclarer, pipeline),
-            job_leases: JobLeases::new(services, &instance),
-            restored_work: RestoredWork::new(services, &authoriser),
-            inventory: Inventory::new(services, &formation_views, &stacks, &health, pipeline),
-            drift_reports: DriftReports::new(
-                services,
-                &projects,
-                &formation_records,
-                &stacks,
-                &watched,
-                &planner,
-                pipeline,
-            ),
-            forma_graphs: FormaGraphs::new(services, &projects, &planner),
-            lookups: Lookups::new(services, &projects, &formation_views, &stacks, &planner, pipeline),
-            extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, pipeline),
-            monitoring: Monitoring::new(services, &projects, &stacks, &watched),
-            projects: Projects::new(services, &projects, &authoriser),
-            gatekeeper: Gatekeeper::new(
-                &projects,
-                &authoriser,
-                &users,
-                &tokens,
-                &formation_records,
-                &formations,
-                &resources,
-            ),
+            rules: Rules::new(services, store, &authoriser, pipeline),
+            sync: Syncer::new(services, store, &authoriser, &health, pipeline),
+            discovery: Discovery::new(services, store, &authoriser, &health, pipeline),
+            stack_policies: StackPolicies::new(services, &authoriser, &formae, &redeclarer),
+            reaper: Reaper::new(services, &authoriser, &health, &redeclarer, pipeline),
+            job_leases: JobLeases::new(services, store, &instance),
+            restored_work: RestoredWork::new(services, store, &authoriser),
+            inventory: Inventory::new(services, &formation_views, &health, pipeline),
+            drift_reports: DriftReports::new(services, &planner, pipeline),
+            forma_graphs: FormaGraphs::new(services, &planner),
+            lookups: Lookups::new(services, &formation_views, &planner, pipeline),
+            extractor: Extractor::new(services, &authoriser, &formation_views, pipeline),
+            monitoring: Monitoring::new(services),
+            projects: Projects::new(services, store, platform, &authoriser),
+            gatekeeper: Gatekeeper::new(services, &authoriser, &users, &tokens, &formations, &resources),
             operations,
             state,
             users,

@@ -7,16 +7,18 @@ use crate::objects::{Projects, Resources};
 use formwork_access::Authoriser;
 use formwork_access::actions::{Target, Verb};
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::check_project_exists;
 use formwork_access::tokens::Tokens;
 use formwork_access::users::Users;
 use formwork_commands::formae::Formae;
-use formwork_commands::template::{FormationRecords, Formations};
+use formwork_commands::template::Formations;
+use formwork_commands::template::view::load_formation;
 use formwork_core_model::{Json, PlanHash, ProjectId, StackId, TypeName};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::RestAction;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -66,31 +68,28 @@ pub enum Gate {
 
 /// Runs the first permission check of a use case for a request whose body is invalid.
 pub struct Gatekeeper {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     users: Arc<Users>,
     tokens: Arc<Tokens>,
-    formation_records: Arc<FormationRecords>,
     formations: Arc<Formations>,
     resources: Arc<Resources>,
 }
 
 impl Gatekeeper {
     pub(crate) fn new(
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
         users: &Arc<Users>,
         tokens: &Arc<Tokens>,
-        formation_records: &Arc<FormationRecords>,
         formations: &Arc<Formations>,
         resources: &Arc<Resources>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
             users: users.clone(),
             tokens: tokens.clone(),
-            formation_records: formation_records.clone(),
             formations: formations.clone(),
             resources: resources.clone(),
         }
@@ -120,7 +119,7 @@ impl Gatekeeper {
                     self.authoriser.permit(principal, &Formations::creating(&project), "").await.map(drop)
                 }
                 Gate::UpdateFormation(id) => {
-                    let record = self.formation_records.get(principal, id).await?;
+                    let record = load_formation(&self.services, principal, id).await?;
                     self.authoriser
                         .permit(principal, &record.access_request("formations:UpdateFormation"), id.as_str())
                         .await
@@ -181,14 +180,14 @@ impl Gatekeeper {
                         .authoriser
                         .permit(principal, &Projects::updating(project), project.as_str())
                         .await?;
-                    self.projects.check_project_exists(project).await
+                    check_project_exists(&self.services, project).await
                 }
                 Gate::SetPrices(project) => {
                     let _ = self
                         .authoriser
                         .permit(principal, &Resources::pricing(project), project.as_str())
                         .await?;
-                    self.projects.check_project_exists(project).await
+                    check_project_exists(&self.services, project).await
                 }
                 Gate::CreateToken(named) => {
                     self.tokens.token_project(principal, named.as_ref()).await?;

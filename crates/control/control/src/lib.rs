@@ -1,7 +1,8 @@
 //! Builds all use cases, and is the only way to them for the server and the clients.
 //!
-//! Each use case is a struct whose private fields are everything that it can reach. [`Control`] builds them and has an
-//! accessor for each, so a command or route is one call such as `control.formae().apply(..)`.
+//! Each use case is a struct that keeps the shared [`Services`](formwork_services::services::Services) and the other
+//! parts that it calls. [`Control`] builds them and has an accessor for each, so a command or route is one call such as
+//! `control.formae().apply(..)`.
 //!
 //! | where | use cases |
 //! |---|---|
@@ -98,7 +99,6 @@ pub use formwork_deploy::shared::request::decisions::Decisions;
 pub use formwork_deploy::shared::request::emergency::EmergencyReason;
 pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource, SavedAt};
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
-pub use formwork_services::records::stack_users::StackUser;
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
 pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
@@ -120,6 +120,7 @@ pub use formwork_services::error::{ControlError, Refusal};
 pub use formwork_services::host::host_access::{
     CheckPackage, HostAccess, HostVariables, InstalledModules, KernelRisk, SentCodeAccess,
 };
+pub use formwork_services::records::stack_users::StackUser;
 pub use formwork_services::request::environment::EnvironmentName;
 pub use formwork_services::request::input::{JsonMap, Parameters, TemplateInput};
 pub use formwork_services::services::notifier::Notifier;

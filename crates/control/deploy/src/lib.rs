@@ -7,7 +7,7 @@
 //! differ by front end, the pipeline asks [`formwork_services::services::conventions::StackConventions`].
 //!
 //! **Architecture invariant:** every operation starts in `Starter::start`: applies, destroys and rollbacks of both front
-//! ends, state edits, rotations and policies. No use case holds the engine; their handles cannot start anything.
+//! ends, state edits, rotations and policies. No use case holds the engine, and the shared `Services` cannot start anything.
 //!
 //! # Terms
 //!

@@ -7,7 +7,7 @@ use formwork_commands::records::stacks::secret_outputs::secret_output_names;
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
 use formwork_deploy::approval::ReviewRecord;
-use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment};
+use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment, secrets_since};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
 use serde_json::json;
@@ -46,10 +46,11 @@ impl Reviews {
         };
         // A new formation gets its id when it is deployed.
         if let Some(operation) = &doc.operation {
-            stacks
-                .extend(self.reader.operation(operation).await?.into_iter().flat_map(|record| record.stacks));
+            stacks.extend(
+                self.services.reader.operation(operation).await?.into_iter().flat_map(|record| record.stacks),
+            );
         }
-        let outputs = secret_output_names(&*self.reader, &stacks).await?;
+        let outputs = secret_output_names(&*self.services.reader, &stacks).await?;
         let settings = plan.pointer_mut("/plan/settings").and_then(Json::as_array_mut);
         for setting in settings.into_iter().flatten().filter(|setting| setting["kind"] == "output") {
             if outputs.iter().any(|name| setting["name"] == *name) {
@@ -61,7 +62,7 @@ impl Reviews {
             }
         }
         let mut secrets =
-            self.secrets.since(&stacks, Moment { operation: None, at: record.created_at }).await?;
+            secrets_since(&self.services, &stacks, Moment { operation: None, at: record.created_at }).await?;
         if !secrets.is_empty() {
             conceal(plan, &mut secrets);
         }

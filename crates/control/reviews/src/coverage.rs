@@ -79,7 +79,7 @@ impl Reviews {
     pub(crate) fn coverage(&self, proposal: &Proposal, proposed: &Proposed) -> Option<Coverage> {
         let planned = &proposed.planned;
         let plan = &planned.plan;
-        let digest = |value: Json| digest_of(&self.key, &value);
+        let digest = |value: Json| digest_of(&self.services.key, &value);
         let mut outputs = Vec::new();
         let mut template_results = Json::Null;
         let mut parameters = None;
@@ -128,7 +128,9 @@ impl Reviews {
 
     /// The coverage of an open review; `None` for another command than an apply.
     pub(crate) async fn stored_coverage(&self, id: &str) -> Result<Option<Coverage>, ControlError> {
-        let Some(request) = self.reader.object(&ReviewRecord::request_id(id)).await? else { return Ok(None) };
+        let Some(request) = self.services.reader.object(&ReviewRecord::request_id(id)).await? else {
+            return Ok(None);
+        };
         let stored: StoredCoverage = request.decode().map_err(|_| unreadable())?;
         Ok(stored.coverage)
     }

@@ -163,7 +163,7 @@ impl Reviews {
         plan_hash: Option<PlanHash>,
     ) -> Result<Review, ControlError> {
         let record = self.record_to_judge(principal, id).await?;
-        may_approve(principal, &record, &Requirements::load(&*self.reader, &record.project).await?)?;
+        may_approve(principal, &record, &Requirements::load(&*self.services.reader, &record.project).await?)?;
         if record.doc.status != ReviewStatus::Pending {
             return Err(record.wrong_status());
         }
@@ -203,7 +203,7 @@ impl Reviews {
             ReviewVerdict::Withdrawn
         } else {
             let is_of_pull_request = record.doc.report.pull_request.is_some();
-            let required = Requirements::load(&*self.reader, &record.project).await?;
+            let required = Requirements::load(&*self.services.reader, &record.project).await?;
             match check_approve_permission(principal, &record, &required) {
                 Ok(()) => ReviewVerdict::Rejected,
                 Err(_) if is_of_pull_request && record.may_be_applied_by(principal) => {
@@ -231,8 +231,9 @@ impl Reviews {
                 "`comment` is longer than {MAX_COMMENT} characters"
             )));
         }
-        let required = Requirements::load(&*self.reader, &record.project).await?;
-        let decision = Decision { by: self.participant(principal).await?, at: self.clock.now(), comment };
+        let required = Requirements::load(&*self.services.reader, &record.project).await?;
+        let decision =
+            Decision { by: self.participant(principal).await?, at: self.services.clock.now(), comment };
         let mut detail = serde_json::json!({ "review": "rejected", "plan_hash": record.doc.plan_hash });
         if verdict == ReviewVerdict::Approved {
             detail["review"] = "approved".into();
@@ -306,7 +307,7 @@ impl Reviews {
             data: &Json::Null,
         };
         let person = &decision.by.name;
-        let audience = self.notifier.audience(event, decision.at).await?;
+        let audience = self.services.notifier.audience(event, decision.at).await?;
         Ok(audience.writes(|subscriber| {
             if !sees(subscriber, record) {
                 return None;

@@ -27,19 +27,16 @@ use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{Authoriser, authorise, projects};
 use formwork_commands::formae::{Formae, State};
 use formwork_commands::records::selection::Owner;
-use formwork_commands::template::{FormationRecords, Formations};
-use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
+use formwork_commands::template::Formations;
+use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
-use formwork_engine::Clock;
+use formwork_deploy::shared::history::confirmations::later_confirmation;
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::records::writes::write_all;
 use formwork_services::services::Services;
-use formwork_store_core::{
-    AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, Reader, ReviewStatus, Store,
-};
+use formwork_store_core::{AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, ReviewStatus, Store};
 use futures_util::future::BoxFuture;
 use outcome::ReviewOutcome;
 use std::collections::BTreeMap;
@@ -118,45 +115,35 @@ pub struct ReviewFilter<'a> {
 
 /// Submits, decides and applies reviews, and sets the stacks that require them.
 pub struct Reviews {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     formae: Arc<Formae>,
     state: Arc<State>,
     formations: Arc<Formations>,
-    formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    notifier: Arc<formwork_services::services::notifier::Notifier>,
-    key: InstanceKey,
-    secrets: SecretHistory,
     staleness: staleness::Staleness,
-    clock: Arc<dyn Clock>,
 }
 
 impl Reviews {
     pub fn new(
-        services: &Services,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
         authoriser: &Arc<Authoriser>,
         formae: &Arc<Formae>,
         state: &Arc<State>,
         formations: &Arc<Formations>,
-        formation_records: &Arc<FormationRecords>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
+            services: services.clone(),
             authoriser: authoriser.clone(),
             formae: formae.clone(),
             state: state.clone(),
             formations: formations.clone(),
-            formation_records: formation_records.clone(),
             pipeline: pipeline.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            notifier: services.notifier.clone(),
-            key: services.key.clone(),
-            secrets: SecretHistory::new(services),
+            store: store.clone(),
             staleness: staleness::Staleness::new(services.reader.clone()),
-            clock: services.clock.clone(),
         }
     }
 
@@ -174,8 +161,8 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            projects::check_project_known(&*self.reader, principal, &project).await?;
-            let required = Requirements::load(&*self.reader, &project).await?;
+            projects::check_project_known(&*self.services.reader, principal, &project).await?;
+            let required = Requirements::load(&*self.services.reader, &project).await?;
             let mut found = self.all(&project).await?;
             let ReviewFilter { status, stack, source } = filter;
             found.retain(|record| {
@@ -209,8 +196,9 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
             let record = self.record_to_judge(principal, id).await?;
-            let required = Requirements::load(&*self.reader, &record.project).await?;
-            let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
+            let required = Requirements::load(&*self.services.reader, &record.project).await?;
+            let mut plan =
+                self.services.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
             if let Some(plan) = &mut plan
                 && (!record.doc.status.is_open() || record.doc.overtaken.is_some())
             {
@@ -243,7 +231,8 @@ impl Reviews {
 
     /// Loads a review of which the principal may see at least a part, with its present status.
     async fn record_to_judge(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
-        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(principal, record));
+        let found =
+            ReviewRecord::load(&*self.services.reader, id).await?.filter(|record| sees(principal, record));
         let mut record = self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await?;
         if !sees_whole(principal, &record) {
             teams::conceal_reason(&mut record.doc);
@@ -254,7 +243,7 @@ impl Reviews {
     /// The reviews of a project, oldest first, with their present status.
     async fn all(&self, project: &ProjectId) -> Result<Vec<ReviewRecord>, ControlError> {
         let mut all = Vec::new();
-        for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
+        for object in self.services.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             all.push(self.refreshed(ReviewRecord::read(object)?).await?);
         }
         Ok(all)
@@ -266,9 +255,9 @@ impl Reviews {
         if !record.doc.status.is_open() {
             return Ok(record);
         }
-        let required = Requirements::load(&*self.reader, &record.project).await?;
+        let required = Requirements::load(&*self.services.reader, &record.project).await?;
         self.pipeline.approvals.tally(&mut record, &required).await?;
-        let is_old = self.clock.now().since(record.created_at) > LIFETIME_DAYS * 86_400_000;
+        let is_old = self.services.clock.now().since(record.created_at) > LIFETIME_DAYS * 86_400_000;
         let mut reason =
             is_old.then(|| format!("It is over {LIFETIME_DAYS} days old. Submit the plan again."));
         for (stack, operation) in &record.doc.after {
@@ -282,11 +271,13 @@ impl Reviews {
             reason = Some(found);
         }
         if reason.is_none() {
-            let confirmed = self
-                .pipeline
-                .confirmations
-                .later_confirmation(&record.project, &record.doc.parts, &record.doc.confirmations)
-                .await?;
+            let confirmed = later_confirmation(
+                &self.services,
+                &record.project,
+                &record.doc.parts,
+                &record.doc.confirmations,
+            )
+            .await?;
             // An apply of the main branch says nothing against the changes of a branch that is not merged yet.
             if record.doc.source.is_empty() || record.doc.generations.is_none() {
                 reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
@@ -308,13 +299,13 @@ impl Reviews {
         project: &ProjectId,
         stack: &str,
     ) -> Result<Option<OperationId>, ControlError> {
-        let last = self.reader.history(&HistoryKey::of_stack(project, stack), None, 1).await?.pop();
+        let last = self.services.reader.history(&HistoryKey::of_stack(project, stack), None, 1).await?.pop();
         Ok(last.map(|entry| entry.operation).transpose()?.map(|record| record.id))
     }
 
     /// The caller as a review records it, with a display name.
     async fn participant(&self, principal: &Principal) -> Result<Participant, ControlError> {
-        let name = formwork_deploy::shared::history::person_of(&*self.reader, principal).await?;
+        let name = formwork_deploy::shared::history::person_of(&*self.services.reader, principal).await?;
         Ok(Participant {
             actor: principal.actor.clone(),
             owner: principal.owner.clone(),

@@ -27,7 +27,8 @@ impl Reviews {
         plan: &Plan,
     ) -> Result<Vec<String>, ControlError> {
         let mut notes = Vec::new();
-        for object in self.reader.objects(&ReviewRecord::all_of(&plan.project)).await?.items.into_iter().rev()
+        for object in
+            self.services.reader.objects(&ReviewRecord::all_of(&plan.project)).await?.items.into_iter().rev()
         {
             let ReviewRecord { id, doc, .. } = ReviewRecord::read(object)?;
             // A submitter's own rejection is a withdrawal.
@@ -40,14 +41,14 @@ impl Reviews {
                 break;
             }
         }
-        let required = Requirements::load(&*self.reader, &plan.project).await?;
+        let required = Requirements::load(&*self.services.reader, &plan.project).await?;
         notes.extend(departing_secrets(new, plan, &required));
         for step in &plan.steps {
             if !step.configures_target() {
                 continue;
             }
             let stored = match step.row.existing() {
-                Some(id) => self.reader.row(id).await?,
+                Some(id) => self.services.reader.row(id).await?,
                 None => None,
             };
             if let Some(refusal) = self.pipeline.host.foreseen_refusal(submitter, step, stored.as_ref()) {
@@ -76,9 +77,9 @@ impl Reviews {
         let about_key = HistorySubject::About(&plan.project).key();
         // The operations since the last emergency that was found. Most stacks have none, and no plan is loaded.
         let mut later: Vec<OperationId> = Vec::new();
-        for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
+        for entry in self.services.reader.history(&key, None, MAX_OPERATIONS).await? {
             let Ok(operation) = entry.operation else { continue };
-            let about = self.reader.history_of(&operation.id, &about_key).await?;
+            let about = self.services.reader.history_of(&operation.id, &about_key).await?;
             if about.and_then(|body| read_entry::<Provenance>(body).ok()?.emergency).is_none() {
                 later.push(operation.id);
                 continue;
@@ -107,7 +108,7 @@ impl Reviews {
         operation: &OperationId,
         stack: &PlannedStack,
     ) -> Result<BTreeSet<String>, ControlError> {
-        let plan = self.reader.plan_outline(operation).await?;
+        let plan = self.services.reader.plan_outline(operation).await?;
         Ok(plan.map(|plan| changed_labels(&plan, stack)).unwrap_or_default())
     }
 }

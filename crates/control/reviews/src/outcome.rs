@@ -49,7 +49,7 @@ impl Reviews {
             // A requirement is lifted in one transaction, without an operation.
             return Ok((doc.status == ReviewStatus::Applied).then_some(ReviewOutcome::Succeeded));
         };
-        let end = self.reader.operation(id).await?.map(|operation| OperationEnd {
+        let end = self.services.reader.operation(id).await?.map(|operation| OperationEnd {
             status: operation.status,
             code: operation.failure.map(|failure| failure.code),
         });

@@ -14,6 +14,7 @@ use formwork_commands::rotate::Rotate;
 use formwork_commands::start::PlannedForma;
 use formwork_commands::state::ForgetResources;
 use formwork_commands::state::state_move::MoveResource;
+use formwork_commands::template::view::load_formation;
 use formwork_commands::template::{PlanFormation, template_settings};
 use formwork_commands::undo::rollback::RollBack;
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId};
@@ -256,7 +257,7 @@ impl Reviews {
     ) -> Result<Proposed, ControlError> {
         let formation = plan.formation_id.clone();
         let name = match (&formation, name) {
-            (Some(id), _) => self.formation_records.get(principal, id).await?.doc.name,
+            (Some(id), _) => load_formation(&self.services, principal, id).await?.doc.name,
             (None, Some(name)) => name,
             (None, None) => return Err(ControlError::validation("Missing required field(s): name")),
         };
@@ -360,7 +361,7 @@ impl Reviews {
             }
             Request::SavedPlan { name, inputs } => {
                 // Pruning and newer plans can delete it.
-                self.reader.saved_plan(&hash).await?.ok_or_else(unreadable)?;
+                self.services.reader.saved_plan(&hash).await?.ok_or_else(unreadable)?;
                 self.formations
                     .apply_plan_with(principal, hash, name.as_deref(), &options, Some(inputs))
                     .await?;

@@ -152,8 +152,8 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<BTreeMap<String, Requirement>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            projects::check_project_known(&*self.reader, principal, &project).await?;
-            let mut stacks = Requirements::load(&*self.reader, &project).await?.stacks;
+            projects::check_project_known(&*self.services.reader, principal, &project).await?;
+            let mut stacks = Requirements::load(&*self.services.reader, &project).await?.stacks;
             stacks.retain(|name, _| may_name(principal, &project, name));
             Ok(stacks)
         })
@@ -175,7 +175,7 @@ impl Reviews {
             let project = self.authoriser.project_to_write(principal, project, APPROVE).await?;
             let permit =
                 self.authoriser.permit(principal, &stack_request(APPROVE, &project, stack), stack).await?;
-            let mut required = Requirements::load(&*self.reader, &project).await?;
+            let mut required = Requirements::load(&*self.services.reader, &project).await?;
             let approvers = approvers_of(requirement, required.stacks.get(stack).copied())?;
             let covers = requirement.covers.or_else(|| required.stacks.get(stack)?.covers);
             let present = required.stacks.get(stack).is_none_or(|old| old.allows_own_updates());
@@ -272,7 +272,7 @@ impl Reviews {
         if !authorise::may(principal, &stack_request(APPROVE, project, &stack)) {
             authorise::check_allowed(principal, &stack_request(PLAN, project, &stack))?;
         }
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         let Some(from) = required.stacks.get(&stack).copied() else {
             return Err(ControlError::validation(format!("`{stack}` does not require approval.")));
         };
@@ -318,7 +318,7 @@ impl Reviews {
         let action = if may_approve { APPROVE } else { APPLY };
         let permit =
             self.authoriser.permit(principal, &stack_request(action, &record.project, stack), stack).await?;
-        let mut required = Requirements::load(&*self.reader, &record.project).await?;
+        let mut required = Requirements::load(&*self.services.reader, &record.project).await?;
         self.pipeline.approvals.tally(&mut record, &required).await?;
         record.check_approved()?;
         if required.stacks.remove(stack) != Some(from) {

@@ -20,7 +20,7 @@ impl Reviews {
     pub fn announce_status_changes(&self) -> BoxFuture<'_, Result<(), ControlError>> {
         Box::pin(async move {
             let mut result = Ok(());
-            for object in self.reader.objects(&ReviewDoc::query()).await?.items {
+            for object in self.services.reader.objects(&ReviewDoc::query()).await?.items {
                 let Ok(record) = ReviewRecord::read(object) else { continue };
                 // After a conflict, the next call sees the other request's result.
                 if may_have_changed(&record.doc)
@@ -41,7 +41,7 @@ impl Reviews {
             return Ok(());
         }
         record.doc.is_announced_as_approved = is_approved;
-        let required = Requirements::load(&*self.reader, &record.project).await?;
+        let required = Requirements::load(&*self.services.reader, &record.project).await?;
         let event = Event {
             project: &record.project,
             name: "stacks.review.changed",
@@ -49,7 +49,7 @@ impl Reviews {
             resource_id: &record.id,
             data: &Json::Null,
         };
-        let audience = self.notifier.audience(event, self.clock.now()).await?;
+        let audience = self.services.notifier.audience(event, self.services.clock.now()).await?;
         let mut writes = record.writes();
         writes.extend(audience.writes(|subscriber| {
             if !sees(subscriber, &record) {

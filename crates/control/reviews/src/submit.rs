@@ -20,6 +20,7 @@ use formwork_deploy::assess::comparison::digest_of_steps;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::Provenance;
+use formwork_deploy::shared::history::confirmations::latest_confirmations;
 use formwork_forma_model::wire::write_value;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
@@ -150,16 +151,16 @@ impl Reviews {
                 doc.stacks,
                 doc.affected,
                 self.pipeline.versions.saved(),
-                digest_of(&self.key, &plan),
+                digest_of(&self.services.key, &plan),
                 marks,
                 inputs
             ]);
-            record.doc.content = Some(digest_of(&self.key, &content));
+            record.doc.content = Some(digest_of(&self.services.key, &content));
             record.doc.notes = self.notes(principal, &record.doc, &steps).await?;
             let contents = Some(Contents { plan: plan.clone(), request, marks, coverage });
             let Submitted { record, supersedes } =
                 self.store_draft(principal, &Draft { record, contents }).await?;
-            let required = Requirements::load(&*self.reader, &record.project).await?;
+            let required = Requirements::load(&*self.services.reader, &record.project).await?;
             Ok(Review { plan: Some(plan), supersedes, ..view(principal, record, &required) })
         })
     }
@@ -226,7 +227,7 @@ impl Reviews {
             id: ids::mint("review"),
             project: proposed.planned.plan.project.clone(),
             original: None,
-            created_at: self.clock.now(),
+            created_at: self.services.clock.now(),
             doc,
         };
         Ok((proposed, record))
@@ -263,7 +264,7 @@ impl Reviews {
     /// The reviews of a project, each with its present status.
     async fn existing_reviews(&self, project: &ProjectId) -> Result<ExistingReviews, ControlError> {
         let mut existing = Vec::new();
-        for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
+        for object in self.services.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let stored = ReviewRecord::read(object)?;
             let ReviewDoc { status, reason, .. } = self.refreshed(stored.clone()).await?.doc;
             existing.push(ExistingReview { stored, status, reason });
@@ -283,7 +284,7 @@ impl Reviews {
         let mut writes = existing.tidy_up();
         let mut reason = "A later plan of its source has no changes.".to_owned();
         if let Some(contents) = &draft.contents {
-            let required = Requirements::load(&*self.reader, &record.project).await?;
+            let required = Requirements::load(&*self.services.reader, &record.project).await?;
             record.doc.triggered_by = self.triggerers(principal, &record.project, &record.doc).await?;
             self.pipeline.approvals.tally(&mut record, &required).await?;
             if let Some(index) = self.repeated(&superseded, &record.doc, contents).await? {
@@ -349,7 +350,7 @@ impl Reviews {
     ) -> Result<[ObjectWrite; 2], ControlError> {
         // The request may contain secrets, so it is stored encrypted.
         let text = serde_json::to_vec(&contents.request).map_err(|_| crate::proposal::unreadable())?;
-        let sealed = self.key.seal(aad(&record.id).as_bytes(), &text);
+        let sealed = self.services.key.seal(aad(&record.id).as_bytes(), &text);
         let insertion = |id: String, type_name: &str, doc: Json| {
             ObjectWrite::Insert(NewObject {
                 id,
@@ -408,7 +409,7 @@ impl Reviews {
             resource_id: &record.id,
             data: &Json::Null,
         };
-        let audience = self.notifier.audience(event, record.created_at).await?;
+        let audience = self.services.notifier.audience(event, record.created_at).await?;
         Ok(audience.writes(|principal| {
             let Review { command, stacks, changes, submitter, .. } =
                 sees(principal, record).then(|| view(principal, record.clone(), required))?;
@@ -455,7 +456,7 @@ impl Reviews {
             names.insert("*".to_owned());
         }
         let parts = self.pipeline.describer.changed_parts(plan, &planned.changes);
-        let confirmations = self.pipeline.confirmations.latest_confirmations(&plan.project, &parts).await?;
+        let confirmations = latest_confirmations(&self.services, &plan.project, &parts).await?;
         Ok(ReviewDoc {
             status: ReviewStatus::Pending,
             command: request.command().to_owned(),
@@ -489,7 +490,7 @@ impl Reviews {
                 ..principal.via.report.as_deref().cloned().unwrap_or_default()
             },
             triggered_by: Vec::new(),
-            steps: digest_of_steps(plan, &self.key),
+            steps: digest_of_steps(plan, &self.services.key),
             approvals: Vec::new(),
             approvals_required: None,
             is_announced_as_approved: false,
@@ -501,9 +502,9 @@ impl Reviews {
 
     /// The stored request of an open review.
     pub(crate) async fn request_of(&self, id: &str) -> Result<Request, ControlError> {
-        let object = self.reader.object(&ReviewRecord::request_id(id)).await?;
+        let object = self.services.reader.object(&ReviewRecord::request_id(id)).await?;
         let stored = object.and_then(|object| serde_json::from_value::<SealedRequest>(object.doc).ok());
-        let text = stored.and_then(|stored| self.key.open(aad(id).as_bytes(), &stored.sealed).ok());
+        let text = stored.and_then(|stored| self.services.key.open(aad(id).as_bytes(), &stored.sealed).ok());
         let text = text.and_then(|text| String::from_utf8(text.into_exposed()).ok());
         text.and_then(|text| formwork_core_model::read_stored(&text).ok())
             .ok_or_else(crate::proposal::unreadable)

@@ -21,7 +21,7 @@ impl Reviews {
         new: &ReviewDoc,
     ) -> Result<Vec<Triggerer>, ControlError> {
         let mut all = Vec::new();
-        for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
+        for object in self.services.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let earlier = ReviewRecord::read(object)?.doc;
             if is_same_plan(&earlier, new) && earlier.status != ReviewStatus::Applied {
                 all.extend(earlier.triggered_by);
@@ -53,7 +53,7 @@ impl Reviews {
             return Err(ControlError::new(ErrorCode::Forbidden, message));
         };
         let Some(person) = JobPerson::of(job) else { return Ok(None) };
-        let all = self.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items;
+        let all = self.services.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items;
         let mut users = Vec::new();
         // A damaged user cannot sign in, and so cannot approve.
         for user in all.into_iter().filter_map(|object| reported(UserRecord::decode(object))) {
@@ -64,8 +64,8 @@ impl Reviews {
                 users.push(user.id().clone());
             }
         }
-        let provider = ProviderDoc::load(&*self.reader, &job.provider).await?;
+        let provider = ProviderDoc::load(&*self.services.reader, &job.provider).await?;
         let provider = provider.map_or_else(|| job.provider.clone(), |provider| provider.doc.name);
-        Ok(Some(Triggerer { person, provider, users, since: self.clock.now() }))
+        Ok(Some(Triggerer { person, provider, users, since: self.services.clock.now() }))
     }
 }

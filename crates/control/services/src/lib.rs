@@ -1,4 +1,4 @@
-//! The errors, services, resource types and queries that all use cases share.
+//! The errors, services, resource types and queries that all use cases share. [`services::Services`] is their context.
 //!
 //! # Terms
 //!

@@ -89,8 +89,8 @@ impl SignIn {
             let chosen = providers.first().and_then(|candidate| Some((candidate, candidate.doc.client()?)));
             let (provider, client) = chosen.ok_or_else(no_such_provider)?;
             let attempt = self.attempt(browser, &hex(&random_bytes::<32>()));
-            let registration = registration(&self.key, provider, client)?;
-            let url = party.authorization_url(&registration, &attempt, self.clock.now()).await?;
+            let registration = registration(&self.services.key, provider, client)?;
+            let url = party.authorization_url(&registration, &attempt, self.services.clock.now()).await?;
             let stage = Stage::AtProvider { provider: provider.id.clone(), destination };
             self.unfinished.begin(stage, vec![self.key_of(&attempt)], source).await?;
             Ok(Start::Redirect(url))
@@ -137,7 +137,7 @@ impl SignIn {
         let mut providers = Vec::new();
         let mut damaged = None;
         // One damaged provider must not lock out the admin who would delete it.
-        for object in self.reader.objects(&query).await?.items {
+        for object in self.services.reader.objects(&query).await?.items {
             match ProviderDoc::decode(object) {
                 Ok(provider) if provider.doc.client().is_some() => providers.push(provider),
                 Ok(_) => {}
@@ -164,8 +164,9 @@ impl SignIn {
 
     /// Derives the nonce and the PKCE verifier from the state and the browser's secret, so that neither is stored.
     fn attempt(&self, browser: &Secret<String>, state: &str) -> Attempt {
-        let derived =
-            |purpose: &[u8]| hex(&self.key.token(&[purpose, browser.expose().as_bytes(), state.as_bytes()]));
+        let derived = |purpose: &[u8]| {
+            hex(&self.services.key.token(&[purpose, browser.expose().as_bytes(), state.as_bytes()]))
+        };
         let verifier = Secret::new(derived(b"sign-in verifier"));
         Attempt { state: state.to_owned(), nonce: derived(b"sign-in nonce"), verifier }
     }
@@ -192,18 +193,19 @@ impl SignIn {
                 format!("The identity provider did not sign you in: {error}"),
             )
         })?;
-        let provider = ProviderDoc::load(&*self.reader, provider).await?;
+        let provider = ProviderDoc::load(&*self.services.reader, provider).await?;
         let provider = provider.ok_or_else(no_such_provider)?;
         let client = provider.doc.client().ok_or_else(no_such_provider)?;
-        let registration = registration(&self.key, &provider, client)?;
-        let redeemed = party.redeem(&registration, attempt, code, callback.issuer, self.clock.now()).await?;
+        let registration = registration(&self.services.key, &provider, client)?;
+        let redeemed =
+            party.redeem(&registration, attempt, code, callback.issuer, self.services.clock.now()).await?;
         // If the ID token lacks a claim that the rules test, ask the provider's UserInfo endpoint.
-        let tested = self.authenticator.tested_claims(&provider.id).await?;
+        let tested = self.services.authenticator.tested_claims(&provider.id).await?;
         let mut user_info = None;
         if SignedOn::lacks_any(&redeemed.claims, &tested, &client.groups_claim) {
             // A failure ends the sign-in, and stores nothing. Without the claim, a rule that denies would not match,
             // and the person's keys would lose what other rules grant.
-            user_info = party.user_info(&redeemed, self.clock.now()).await?;
+            user_info = party.user_info(&redeemed, self.services.clock.now()).await?;
         }
         let signed_on =
             SignedOn::of_person(&provider.id, &redeemed.claims, user_info.as_ref(), &client.groups_claim);
@@ -228,7 +230,7 @@ impl SignIn {
     /// Returns the person with the role that the sign-on rules grant. If no rule matches, it audits the denial and
     /// fails, and the person's keys and tokens lose their permissions too.
     pub(super) async fn admitted(&self, person: Person, source: &str) -> Result<Person, ControlError> {
-        if let Some(grant) = self.authenticator.grant(&person.signed_on).await? {
+        if let Some(grant) = self.services.authenticator.grant(&person.signed_on).await? {
             return Ok(Person { role: grant.role, ..person });
         }
         let groups = person.signed_on.groups.len();

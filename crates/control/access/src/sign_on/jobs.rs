@@ -61,9 +61,9 @@ impl SignIn {
         let token = token.map_err(OidcError::from)?;
         let provider = self.provider_of_jobs(token.asserted("iss").unwrap_or_default()).await?;
         let provider = provider.ok_or(OidcError::Refused(Refusal::Issuer))?;
-        let claims = party.verify_job(&provider.doc.issuer, token, self.clock.now()).await?;
+        let claims = party.verify_job(&provider.doc.issuer, token, self.services.clock.now()).await?;
         let signed_on = SignedOn::of_job(&provider.id, &claims);
-        let grant = self.authenticator.grant(&signed_on).await?;
+        let grant = self.services.authenticator.grant(&signed_on).await?;
         Ok((signed_on, grant.and_then(|grant| grant.rules.into_iter().next())))
     }
 
@@ -87,7 +87,7 @@ impl SignIn {
         if issuer.chars().count() > MAX_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
             return Ok(None);
         }
-        Ok(ProviderDoc::find(&*self.reader, None, &ProviderDoc::issuer_key(issuer, false)).await?)
+        Ok(ProviderDoc::find(&*self.services.reader, None, &ProviderDoc::issuer_key(issuer, false)).await?)
     }
 }
 

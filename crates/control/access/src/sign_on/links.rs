@@ -36,8 +36,9 @@ impl SignIn {
 
     /// The login that the caller's link depends on; `None` for a data directory's token.
     async fn origin_of_link(&self, principal: &Principal) -> Result<Option<String>, ControlError> {
+        let reader = &self.services.reader;
         let credential =
-            self.reader.object(principal.via.login_id.as_deref().unwrap_or(principal.actor.as_str())).await?;
+            reader.object(principal.via.login_id.as_deref().unwrap_or(principal.actor.as_str())).await?;
         // The outer `None` means that this credential may not create a link.
         let origin = match credential {
             Some(token) if token.type_name == tokens::TYPE => {
@@ -75,7 +76,7 @@ impl SignIn {
             let record = found.ok_or_else(unknown)?;
             let Stage::Link { actor, from } = &record.doc.stage else { return Err(unknown()) };
             // The link works only while the login or token that created it still exists.
-            let origin = self.reader.object(from.as_deref().unwrap_or(actor.as_str())).await?;
+            let origin = self.services.reader.object(from.as_deref().unwrap_or(actor.as_str())).await?;
             if !self.unfinished.end(&record).await? || origin.is_none() {
                 return Err(unknown());
             }
@@ -98,6 +99,6 @@ impl SignIn {
 
     /// Whether passwords are accepted.
     pub fn accepts_passwords(&self) -> bool {
-        self.authenticator.accepts_passwords()
+        self.services.authenticator.accepts_passwords()
     }
 }

@@ -19,10 +19,9 @@ pub use providers::{IdentityProviders, NewProvider, ProviderChange};
 pub use rules::{NewRule, RuleChange, SignOnRules};
 
 use crate::logins::Logins;
-use formwork_core_model::{ErrorCode, InstanceKey, Json};
-use formwork_engine::Clock;
+use formwork_core_model::{ErrorCode, Json};
+use formwork_identity::IssuedLogin;
 use formwork_identity::sign_on::name_key;
-use formwork_identity::{Authenticator, IssuedLogin};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, Reader, Store, StoredObject};
@@ -31,11 +30,8 @@ use unfinished::UnfinishedSignIns;
 
 /// Signs in people, in a browser or for the CLI, and CI jobs. Its callers are not authenticated.
 pub struct SignIn {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    key: InstanceKey,
-    authenticator: Arc<Authenticator>,
     logins: Arc<Logins>,
     unfinished: UnfinishedSignIns,
 }
@@ -50,15 +46,12 @@ pub struct SignedIn {
 }
 
 impl SignIn {
-    pub fn new(services: &Services, logins: &Arc<Logins>) -> Self {
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, logins: &Arc<Logins>) -> Self {
         Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            key: services.key.clone(),
-            authenticator: services.authenticator.clone(),
+            services: services.clone(),
+            store: store.clone(),
             logins: logins.clone(),
-            unfinished: UnfinishedSignIns::new(services),
+            unfinished: UnfinishedSignIns::new(services, store),
         }
     }
 
@@ -70,11 +63,11 @@ impl SignIn {
         source: &str,
         attempt: impl Future<Output = Result<T, ControlError>>,
     ) -> Result<T, ControlError> {
-        self.authenticator.admit_sign_in(account, source, self.clock.now())?;
+        self.services.authenticator.admit_sign_in(account, source, self.services.clock.now())?;
         attempt.await.inspect_err(|error| {
             if error.code == ErrorCode::Unauthorized {
                 tracing::warn!(source, reason = error.message, "a sign-in was refused");
-                self.authenticator.sign_in_failed(account, source, self.clock.now());
+                self.services.authenticator.sign_in_failed(account, source, self.services.clock.now());
             }
         })
     }
@@ -83,7 +76,7 @@ impl SignIn {
     /// them.
     fn denial(&self, provider: &str, subject: &str, detail: Json) -> AuditRecord {
         AuditRecord {
-            at: self.clock.now(),
+            at: self.services.clock.now(),
             actor: provider.to_owned(),
             project: None,
             action: "logins:SignIn".to_owned(),

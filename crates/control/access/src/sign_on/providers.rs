@@ -60,20 +60,14 @@ pub struct ProviderChange {
 
 /// Manages identity providers. Admins only.
 pub struct IdentityProviders {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    key: InstanceKey,
 }
 
 impl IdentityProviders {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            key: services.key.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// Whether any identity provider exists.
@@ -81,7 +75,9 @@ impl IdentityProviders {
     /// # Errors
     /// The store fails.
     pub fn has_any(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(self.reader.objects(&ProviderDoc::query().page(1, 0)).await?.total > 0) })
+        Box::pin(async move {
+            Ok(self.services.reader.objects(&ProviderDoc::query().page(1, 0)).await?.total > 0)
+        })
     }
 
     /// Creates a provider. It is not contacted before the first sign-in.
@@ -128,7 +124,7 @@ impl IdentityProviders {
     ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
         Box::pin(async move {
             authorise::check_allowed(principal, &access_request("ListIdentityProviders", "*"))?;
-            Ok(ProviderDoc::list(&*self.reader, &ProviderDoc::query().page(limit, offset)).await?)
+            Ok(ProviderDoc::list(&*self.services.reader, &ProviderDoc::query().page(limit, offset)).await?)
         })
     }
 
@@ -142,7 +138,7 @@ impl IdentityProviders {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
-            let found = provider(&*self.reader, id).await;
+            let found = provider(&*self.services.reader, id).await;
             authorise::check_allowed(
                 principal,
                 &access_request("GetIdentityProvider", found.as_ref().map_or(id, |stored| &stored.id)),
@@ -180,7 +176,7 @@ impl IdentityProviders {
         id: &'a str,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let found = named(&*self.reader, PROVIDER, id).await?;
+            let found = named(&*self.services.reader, PROVIDER, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
             let permit = self
                 .authoriser
@@ -217,7 +213,7 @@ impl IdentityProviders {
         operation: &str,
         id: &str,
     ) -> Result<(Permit, Provider), ControlError> {
-        let found = provider(&*self.reader, id).await;
+        let found = provider(&*self.services.reader, id).await;
         let id = found.as_ref().map_or(id, |stored| &stored.id);
         let permit = self.authoriser.permit(principal, &access_request(operation, id), id).await?;
         Ok((permit, found?))
@@ -260,7 +256,7 @@ impl IdentityProviders {
             tx.audit(record).map(|()| Json::Null)
         });
         self.store.domain(None, None, job).await?;
-        provider(&*self.reader, id).await
+        provider(&*self.services.reader, id).await
     }
 
     /// Validates the changed OAuth client settings and applies them to `client`. The secret is encrypted.
@@ -287,7 +283,8 @@ impl IdentityProviders {
                 let message = format!("`client_secret` must have at most {MAX_SECRET_BYTES} bytes");
                 return Err(ControlError::validation(message));
             }
-            client.client_secret = (!bytes.is_empty()).then(|| self.key.seal(&secret_context(id), bytes));
+            client.client_secret =
+                (!bytes.is_empty()).then(|| self.services.key.seal(&secret_context(id), bytes));
         }
         Ok(())
     }

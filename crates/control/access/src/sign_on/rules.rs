@@ -17,7 +17,7 @@ use formwork_services::records::damaged::reported;
 use formwork_services::records::ids;
 use formwork_services::request::input::check_name;
 use formwork_services::services::Services;
-use formwork_store_core::{DomainTx, Original, Page, Reader, Record as _, Store};
+use formwork_store_core::{DomainTx, Original, Page, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -50,18 +50,14 @@ pub struct RuleChange {
 
 /// Manages sign-on rules. Admins only.
 pub struct SignOnRules {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
 }
 
 impl SignOnRules {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
-        Self {
-            authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-        }
+    pub fn new(services: &Arc<Services>, store: &Arc<dyn Store>, authoriser: &Arc<Authoriser>) -> Self {
+        Self { services: services.clone(), authoriser: authoriser.clone(), store: store.clone() }
     }
 
     /// Creates a rule.
@@ -79,7 +75,7 @@ impl SignOnRules {
                 self.authoriser.permit(principal, &access_request("CreateSignOnRule", "*"), &name).await?;
             let doc = RuleDoc {
                 name,
-                provider: provider(&*self.reader, &new.provider).await?.id,
+                provider: provider(&*self.services.reader, &new.provider).await?.id,
                 conditions: Conditions::default(),
                 role: Role::User,
                 policy_ids: Vec::new(),
@@ -101,7 +97,7 @@ impl SignOnRules {
     ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
         Box::pin(async move {
             authorise::check_allowed(principal, &access_request("ListSignOnRules", "*"))?;
-            Ok(RuleDoc::list(&*self.reader, &RuleDoc::query().page(limit, offset)).await?)
+            Ok(RuleDoc::list(&*self.services.reader, &RuleDoc::query().page(limit, offset)).await?)
         })
     }
 
@@ -151,7 +147,7 @@ impl SignOnRules {
         id: &'a str,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let found = named(&*self.reader, RULE, id).await?;
+            let found = named(&*self.services.reader, RULE, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
             let permit =
                 self.authoriser.permit(principal, &access_request("DeleteSignOnRule", &id), &id).await?;
@@ -170,7 +166,7 @@ impl SignOnRules {
 
     /// Loads the rule with this id or name.
     async fn rule(&self, id: &str) -> Result<Rule, ControlError> {
-        let found = RuleDoc::decode_found(named(&*self.reader, RULE, id).await?)?;
+        let found = RuleDoc::decode_found(named(&*self.services.reader, RULE, id).await?)?;
         found.ok_or_else(|| ControlError::not_found("Sign-on rule", id))
     }
 
@@ -204,12 +200,12 @@ impl SignOnRules {
         if let Some(policies) = &mut change.policy_ids
             && policies.len() <= MAX_POLICIES
         {
-            *policies = names::policy_ids(&*self.reader, policies).await?;
+            *policies = names::policy_ids(&*self.services.reader, policies).await?;
         }
         let new_policies = change.policy_ids.clone().unwrap_or_default();
         let new_project = change.project.clone().filter(|project| project.as_str() != ALL_PROJECTS);
         let doc = with_change(doc, change);
-        check(&doc, &provider(&*self.reader, &doc.provider).await?)?;
+        check(&doc, &provider(&*self.services.reader, &doc.provider).await?)?;
         let record = permit.record(id, serde_json::json!(doc));
         let write = doc.write(id, None, original.as_ref());
         let job = Box::new(move |tx: &mut dyn DomainTx| {

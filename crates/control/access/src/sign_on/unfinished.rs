@@ -4,17 +4,14 @@
 //! to it.
 
 use super::{Destination, LINK_SECONDS};
-use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Timestamp};
-use formwork_engine::Clock;
+use formwork_core_model::{ActorId, ErrorCode, Json, Timestamp};
 use formwork_identity::Person;
 use formwork_secret::hex;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
 use formwork_services::records::ids;
 use formwork_services::services::Services;
-use formwork_store_core::{
-    DomainError, DomainTx, Link, ListQuery, Reader, Record, Store, StoredRecord, UniqueKey,
-};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, Record, Store, StoredRecord, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -77,25 +74,18 @@ impl Record for SignInDoc {
 
 /// Reads and writes the records.
 pub(super) struct UnfinishedSignIns {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    key: InstanceKey,
 }
 
 impl UnfinishedSignIns {
-    pub(super) fn new(services: &Services) -> Self {
-        Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
-            key: services.key.clone(),
-        }
+    pub(super) fn new(services: &Arc<Services>, store: &Arc<dyn Store>) -> Self {
+        Self { services: services.clone(), store: store.clone() }
     }
 
     /// The key under which a secret of some kind leads to its record.
     pub(super) fn key(&self, kind: &str, secret: &str) -> UniqueKey {
-        let digest = self.key.token(&[b"sign-in", kind.as_bytes(), secret.as_bytes()]);
+        let digest = self.services.key.token(&[b"sign-in", kind.as_bytes(), secret.as_bytes()]);
         UniqueKey { key: kind.to_owned(), value: hex(&digest) }
     }
 
@@ -109,7 +99,7 @@ impl UnfinishedSignIns {
         keys: Vec<UniqueKey>,
         source: &str,
     ) -> Result<(), ControlError> {
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let seconds = if matches!(stage, Stage::Link { .. }) { LINK_SECONDS } else { LIFETIME_SECONDS };
         let expires_at = now.plus(seconds * 1_000);
         let record = SignInDoc { id: ids::mint(TYPE), stage, source: source.to_owned(), expires_at, keys };
@@ -123,8 +113,8 @@ impl UnfinishedSignIns {
 
     /// The sign-in with this key, unless it has expired.
     pub(super) async fn find(&self, key: &UniqueKey) -> Result<Option<SignInRecord>, ControlError> {
-        let found = SignInDoc::find(&*self.reader, None, key).await?;
-        Ok(found.filter(|record| self.clock.now() < record.doc.expires_at))
+        let found = SignInDoc::find(&*self.services.reader, None, key).await?;
+        Ok(found.filter(|record| self.services.clock.now() < record.doc.expires_at))
     }
 
     /// Deletes a sign-in. Of several requests that do so at once, only one gets `true`.

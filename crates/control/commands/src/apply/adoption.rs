@@ -3,19 +3,16 @@
 
 use super::patch::PatchCompleter;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::FormaStacks;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,
-    Observation, Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName,
-    is_target_stack,
+    Action, Catalog as _, Certainty, Desired, ExprLeaf, Json, Label, Mode, NativeId, Object, Observation,
+    Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName, is_target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::{Instance, Instances};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::stand_ins::{stand_in, target_stand_in};
 use formwork_deploy::shared::steps::ResourceKey;
-use formwork_engine::Registry;
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::{Import, Imports, Move};
@@ -23,36 +20,28 @@ use formwork_plugin::ImportSource;
 use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Finds and reads the existing objects that an apply imports.
 pub(crate) struct Adopter {
-    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) pipeline: Arc<Pipeline>,
     pub(super) patches: PatchCompleter,
-    registry: Arc<Registry>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
 }
 
 impl Adopter {
     pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
+        services: &Arc<Services>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            stacks: stacks.clone(),
+            services: services.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
-            patches: PatchCompleter::new(services, stacks, planner, pipeline),
-            registry: services.registry.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
+            patches: PatchCompleter::new(services, planner),
         }
     }
 
@@ -66,6 +55,7 @@ impl Adopter {
         clearance: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
+        let catalog = &self.services.catalog;
         let mut doubtful = Vec::new();
         let mut probes = Vec::new();
         let mut managed = None;
@@ -83,8 +73,7 @@ impl Adopter {
                 let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
                 let follows = input.relocations.facts.reachable.get(&(row.id.clone(), target.clone()));
                 // A plugin that imports by itself takes other ids than native ones, so its id hides a move.
-                let imports =
-                    self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports);
+                let imports = catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports);
                 if object.target.name != *target && follows != Some(&true) {
                     if !imports || row.stack != stack.id {
                         continue;
@@ -133,7 +122,7 @@ impl Adopter {
             let value = resource.properties.at(path)?;
             Some(value.as_plain().and_then(Json::as_str).unwrap_or_default().to_owned())
         };
-        let rules = self.catalog.get(&resource.type_name);
+        let rules = self.services.catalog.get(&resource.type_name);
         rules.is_some_and(|rules| ids.iter().all(|id| rules.declares_id(id, &text_at)))
     }
 
@@ -176,7 +165,7 @@ impl Adopter {
             .await;
         input.imports = imports?;
         // Neither the values that were read nor the error messages may reveal a secret.
-        super::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
+        super::import_secrets::conceal(&mut input.imports, &input.desired, &self.services.key);
         for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {
                 *why = redactor.redact(why).into_owned();
@@ -207,7 +196,7 @@ impl Adopter {
                     && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
             });
             let plugins: Vec<_> =
-                there.filter_map(|resource| self.registry.plugin(&resource.type_name)).collect();
+                there.filter_map(|resource| self.services.registry.plugin(&resource.type_name)).collect();
             let sent = target.properties.try_map(&mut |_, leaf| match leaf {
                 ExprLeaf::Secret(secret) => {
                     redactor.add_json(secret.expose());

@@ -2,6 +2,7 @@
 
 use super::adoption::Adopter;
 use crate::planning::FormaPlanInput;
+use crate::records::unmanaged::{discovered_id, has_discoveries};
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::import::import_calls::Instances;
@@ -45,14 +46,14 @@ impl Adopter {
     ) -> Result<bool, ControlError> {
         let desired = &mut input.desired;
         let project = desired.project.clone();
-        if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
+        if created.is_empty() || !has_discoveries(&self.services, &project).await? {
             return Ok(false);
         }
         let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
-                    resource.import = self.stacks.discovered_id(&project, resource, &mut scopes).await?;
+                    resource.import = discovered_id(&self.services, &project, resource, &mut scopes).await?;
                     resource.handling.found = resource.import.is_some();
                 }
             }

@@ -1,7 +1,7 @@
 //! Rejects a plan with an output whose operation fails on values that the plan does not change.
 
 use super::phases::ApplyPlanner;
-use crate::records::stacks::outputs::{StackRows, is_secret, shown};
+use crate::records::stacks::outputs::{StackRows, is_secret, load_referred, shown};
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, FormulaError, Operand, Part, Plan,
     Ref, RefTarget,
@@ -49,7 +49,7 @@ impl ApplyPlanner {
             if all.is_empty() {
                 continue;
             }
-            self.stacks.load_referred(principal, &plan.project, value, &mut rows).await?;
+            load_referred(&self.services, principal, &plan.project, value, &mut rows).await?;
             for (formula, parts) in all {
                 let operand = |part: &Part| match part {
                     Part::Ref(reference) if !may_change(plan, reference) => shown(&rows, reference),

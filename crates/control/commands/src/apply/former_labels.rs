@@ -78,15 +78,16 @@ impl FormerRowFinder {
         let mut traced: HashMap<&RowId, Label> =
             rows.iter().map(|row| (&row.id, row.label.clone())).collect();
         let key = HistoryKey::of_stack(project, &stack.key.name);
-        for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
+        for entry in self.services.reader.history(&key, None, MAX_OPERATIONS).await? {
             // A damaged record of the history must not stop an apply.
             let Ok(record) = entry.operation else { continue };
-            let about = self.reader.history_of(&record.id, &HistorySubject::About(project).key()).await?;
+            let about =
+                self.services.reader.history_of(&record.id, &HistorySubject::About(project).key()).await?;
             let about = about.and_then(|body| read_entry::<Provenance>(body).ok());
             if about.is_none_or(|about| about.rollback_to.is_none()) {
                 continue;
             }
-            let Some(plan) = self.reader.plan_outline(&record.id).await? else { continue };
+            let Some(plan) = self.services.reader.plan_outline(&record.id).await? else { continue };
             for step in plan.steps.iter().filter(|step| step.stack == stack.id) {
                 let Action::Rename { from } = &step.action else { continue };
                 let Some(id) = step.row.existing() else { continue };

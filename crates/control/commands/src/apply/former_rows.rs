@@ -9,18 +9,17 @@ use formwork_deploy::shared::history::interrupted_renames::find_aliases;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use std::sync::Arc;
 
 /// Searches the history for the rows that declarations mean.
 pub(crate) struct FormerRowFinder {
+    pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
-    pub(crate) reader: Arc<dyn Reader>,
 }
 
 impl FormerRowFinder {
-    pub(crate) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
-        Self { planner: planner.clone(), reader: services.reader.clone() }
+    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
+        Self { services: services.clone(), planner: planner.clone() }
     }
 
     /// Like [`load`](FormaPlanner::load), and gives declarations the aliases of such rows. `forma` is the whole one.
@@ -37,7 +36,8 @@ impl FormerRowFinder {
         let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
         let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
         let aliases =
-            find_aliases(&*self.reader, &input.request(&self.planner), &recorded, &is_declared).await?;
+            find_aliases(&*self.services.reader, &input.request(&self.planner), &recorded, &is_declared)
+                .await?;
         // An alias may move a row to another target, which loading checks.
         if aliases.add_to(&mut input.desired) {
             self.planner.load(clearance, input).await?;

@@ -50,7 +50,7 @@ impl FormerRowFinder {
                 continue;
             }
             let key = HistoryKey::of_stack(&desired.project, &stack.key.name);
-            for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
+            for entry in self.services.reader.history(&key, None, MAX_OPERATIONS).await? {
                 // A damaged record of the history must not stop an apply.
                 let Ok(operation) = entry.operation else { continue };
                 for away in self.moved_away(input, &stack.id, &operation).await? {
@@ -109,14 +109,17 @@ impl FormerRowFinder {
             if is_target_stack(to) || input.desired.stacks.iter().any(|stack| stack.id == *to) {
                 continue;
             }
-            let Ok(Some(record)) = StackDoc::load(&*self.reader, to.as_str()).await else { continue };
+            let Ok(Some(record)) = StackDoc::load(&*self.services.reader, to.as_str()).await else {
+                continue;
+            };
             let unconfirmed = record.doc.interrupted_renames.rows_of(&operation.id);
             // An operation's renames are recorded only when it ends.
             if unconfirmed.is_none() && operation.status.is_final() {
                 continue;
             }
             // The history has the labels that the rows had before the operation.
-            let entry = self.reader.history_of(&operation.id, &HistorySubject::Earlier(from).key()).await?;
+            let entry =
+                self.services.reader.history_of(&operation.id, &HistorySubject::Earlier(from).key()).await?;
             let earlier = entry.and_then(|body| read_entry::<EarlierRows>(body).ok()).unwrap_or_default();
             let mut labels = HashMap::new();
             for row in earlier.rows {
@@ -124,7 +127,7 @@ impl FormerRowFinder {
                     labels.insert(row.id, row.label);
                 }
             }
-            for row in self.reader.rows(to).await? {
+            for row in self.services.reader.rows(to).await? {
                 if row.is_live()
                     && let Some(former_label) = labels.remove(&row.id)
                 {

@@ -3,7 +3,7 @@
 use super::ApplyForma;
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
-use crate::records::stacks::NamedStack;
+use crate::records::stacks::{NamedStack, known_stack};
 use formwork_core_model::{Diagnostic, Mode, RowId, StackKey, is_target_stack};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;
@@ -23,11 +23,11 @@ impl ApplyPlanner {
     ) -> Result<(), ControlError> {
         let mut doubts = Vec::new();
         for (id, doubt) in moved_secrets {
-            let Some(secret) = self.reader.row(&id).await? else { continue };
+            let Some(secret) = self.services.reader.row(&id).await? else { continue };
             let mut is_used = false;
-            for (referrer, referred) in &self.reader.inbound(&secret.stack).await? {
+            for (referrer, referred) in &self.services.reader.inbound(&secret.stack).await? {
                 if *referred == id
-                    && let Some(user) = self.reader.row(referrer).await?
+                    && let Some(user) = self.services.reader.row(referrer).await?
                 {
                     let is_own = input.scope.stacks.contains(&user.stack) || is_target_stack(&user.stack);
                     is_used |= !is_own && user.takes_secret_of(&id);
@@ -80,7 +80,7 @@ impl ApplyPlanner {
         let named: BTreeSet<&str> =
             aliases.flat_map(|alias| alias.match_indices('/').map(move |(at, _)| &alias[..at])).collect();
         for label in named {
-            let stack = self.stacks.known_stack(project, label).await?;
+            let stack = known_stack(&self.services, project, label).await?;
             if stack.record.is_some() {
                 clearance.authorise(Effect::Inspect(label.to_owned()).into()).await?;
                 relocations.names_stacks = true;

@@ -3,44 +3,30 @@
 
 use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::FormaStacks;
-use crate::records::from_rows::{Rows, expression};
+use crate::records::from_rows::{Rows, expression, lifecycle_of, properties_of};
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
 use formwork_deploy::authorise::Clearance;
-use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::observe::drift::{without_ignored_changes, without_shared_values};
 use formwork_forma_model::{Annotations, ClassDefaults, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows, without_defaults};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Fills in the properties that a patch omits.
 pub(crate) struct PatchCompleter {
-    stacks: Arc<FormaStacks>,
+    services: Arc<Services>,
     planner: Arc<FormaPlanner>,
-    pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
 }
 
 impl PatchCompleter {
-    pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
-        planner: &Arc<FormaPlanner>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
-        Self {
-            stacks: stacks.clone(),
-            planner: planner.clone(),
-            pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-        }
+    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
+        Self { services: services.clone(), planner: planner.clone() }
     }
 
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
@@ -111,9 +97,10 @@ impl PatchCompleter {
                 if imports.is_empty() {
                     sources.add([row]);
                 }
-                let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
+                let before =
+                    expression(&properties_of(&self.services, &desired.project, row, &mut known).await?);
                 // A patch adds to the options, as it does to every list.
-                let mut lifecycle = self.stacks.lifecycle_of(&desired.project, row, &mut known).await?;
+                let mut lifecycle = lifecycle_of(&self.services, &desired.project, row, &mut known).await?;
                 let own = resource.metadata.lifecycle().clone();
                 lifecycle.depends_on.extend(own.depends_on);
                 lifecycle.ignore_changes.extend(own.ignore_changes);
@@ -121,9 +108,9 @@ impl PatchCompleter {
                 // Changes that are ignored are not drift, and so are not taken over.
                 let seen = observed
                     .get(&row.id)
-                    .map(|seen| self.pipeline.drift.without_ignored_changes(ignored.as_ref(), row, seen));
+                    .map(|seen| without_ignored_changes(&self.services, ignored.as_ref(), row, seen));
                 let unshared =
-                    seen.as_ref().map(|seen| self.pipeline.drift.without_shared_values(row, seen, rows));
+                    seen.as_ref().map(|seen| without_shared_values(&self.services, row, seen, rows));
                 if let Some(paths) = defaults.get(&resource.path) {
                     self.drop_defaults(resource, paths, row, seen.as_deref());
                 }
@@ -151,7 +138,7 @@ impl PatchCompleter {
         before: &Expr,
         referents: &Referents<'_>,
     ) -> Vec<RefTarget> {
-        let (Some(rules), Some(object)) = (self.catalog.get(&patch.type_name), &row.current) else {
+        let (Some(rules), Some(object)) = (self.services.catalog.get(&patch.type_name), &row.current) else {
             return Vec::new();
         };
         restore_repeated(&mut patch.properties, before, |name, reference| {
@@ -169,7 +156,9 @@ impl PatchCompleter {
         row: &Row,
         seen: Option<&Observation>,
     ) {
-        let (Some(rules), Some(object)) = (self.catalog.get(&patch.type_name), &row.current) else { return };
+        let (Some(rules), Some(object)) = (self.services.catalog.get(&patch.type_name), &row.current) else {
+            return;
+        };
         let live = match seen {
             Some(Observation::Present { properties, .. }) => Some(properties),
             _ => None,
@@ -187,7 +176,8 @@ impl PatchCompleter {
         seen: Option<&Observation>,
     ) -> Vec<Arc<str>> {
         let mut drifted = Vec::new();
-        let (Some(rules), Some(named)) = (self.catalog.get(&patch.type_name), patch.properties.members())
+        let (Some(rules), Some(named)) =
+            (self.services.catalog.get(&patch.type_name), patch.properties.members())
         else {
             return drifted;
         };

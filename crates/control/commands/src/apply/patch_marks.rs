@@ -1,13 +1,14 @@
 //! Marks the changes of a patch, which are drift until the stack's source has them.
 
 use crate::planning::FormaPlanInput;
-use crate::records::FormaStacks;
 use crate::records::stacks::NamedStack;
+use crate::records::stacks::guests::policies_in;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Ownership, Path, Plan, Row, RowId};
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::PolicyView;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Marks the steps of the resources that a patch declares. Their dependents only follow, as their source says.
@@ -30,7 +31,7 @@ pub(super) fn mark(input: &FormaPlanInput, plan: &mut Plan) {
 
 /// A warning for each patched stack that has an auto-reconcile policy, which treats a patch unlike other drift.
 pub(super) async fn policy_warnings(
-    records: &FormaStacks,
+    services: &Services,
     stacks: &[NamedStack],
     plan: &Plan,
 ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -40,7 +41,7 @@ pub(super) async fn policy_warnings(
         if !plan.steps.iter().any(|step| step.stack == stack.id && step.action.has_effect()) {
             continue;
         }
-        let named = records.policies_in(&plan.project).await?;
+        let named = policies_in(services, &plan.project).await?;
         if named.acting_on(doc).into_iter().any(|policy| PolicyView(policy).is_auto_reconcile()) {
             let message = format!(
                 "The auto-reconcile policy of stack `{}` keeps this patch, and restores its values from now on",

@@ -1,28 +1,32 @@
 //! The phases that turn a forma into a plan which the guards can assess. Each takes the result of the one before.
 
 use super::adoption::Adopter;
+use super::emptying::{add_emptied, emptied_stacks, left_by_apply};
 use super::former_rows::FormerRowFinder;
 use super::patch::PatchCompleter;
-use super::stack_alias::{self, StackRename, StackRenamer};
+use super::stack_alias::{self, StackRename, add_renames, follow_renames, stack_renames};
 use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
+use crate::planning::api_versions::check_api_versions;
 use crate::planning::checks::CommandChecks;
 use crate::planning::common::admit_declarations;
 use crate::planning::desired_state::{OpenPlan, PlannedState};
 use crate::planning::generators::RotationFinder;
 use crate::planning::generators::due::RotationChoice;
-use crate::planning::left_behind::LeftoverFinder;
 use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::options::{Dependents, PlanOptions};
+use crate::planning::stored_credentials::with_stored_credentials;
 use crate::planning::stored_variables::StoredVariables;
-use crate::planning::targets::{TargetComparer, TargetReplacements, mark, still_replaced};
-use crate::planning::validate::{self, FormaValidator};
+use crate::planning::targets::{TargetReplacements, can_wait, mark, still_replaced, target_replacements};
+use crate::planning::validate::{self, check_valid};
 use crate::planning::{FormaPlanInput, FormaPlanner, forced, object_requests, secret_settings, selection};
-use crate::records::FormaStacks;
-use crate::records::effects::PolicyEdits;
+use crate::records::effects::{PolicyEdits, cover_policies};
 use crate::records::misspelt_stacks::StackLabels;
 use crate::records::reaped::ReapedTargets;
+use crate::records::stacks::guests::earlier_versions;
+use crate::records::stacks::outputs::check_outputs;
+use crate::records::stacks::policies::records_for;
 use crate::records::stacks::settings::{self, SettingChange};
-use crate::records::stacks::{NamedStack, RecordChanges, paused, stack_labels, upstreams};
+use crate::records::stacks::{NamedStack, RecordChanges, known_stacks, paused, stack_labels, upstreams};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
@@ -36,16 +40,15 @@ use formwork_deploy::locate::displacement::TargetConsent;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::RequestScope;
+use formwork_engine::progress;
 use formwork_engine::progress::Phase;
-use formwork_engine::{Clock, progress};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::Principal;
 use formwork_planner::PlanOutput;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{ObjectWrite, Reader};
+use formwork_store_core::ObjectWrite;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -104,44 +107,29 @@ struct Recorded {
 
 /// Plans the apply of a forma.
 pub(crate) struct ApplyPlanner {
-    pub(crate) stacks: Arc<FormaStacks>,
+    pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) clock: Arc<dyn Clock>,
-    validator: FormaValidator,
-    targets: TargetComparer,
-    renamer: StackRenamer,
     former_rows: FormerRowFinder,
     patches: PatchCompleter,
     adopter: Adopter,
     rotations: RotationFinder,
-    leftovers: LeftoverFinder,
 }
 
 impl ApplyPlanner {
     pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
+        services: &Arc<Services>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            stacks: stacks.clone(),
+            services: services.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-            clock: services.clock.clone(),
-            validator: FormaValidator::new(services),
-            targets: TargetComparer::new(services),
-            renamer: StackRenamer::new(services, stacks),
             former_rows: FormerRowFinder::new(services, planner),
-            patches: PatchCompleter::new(services, stacks, planner, pipeline),
-            adopter: Adopter::new(services, stacks, planner, pipeline),
+            patches: PatchCompleter::new(services, planner),
+            adopter: Adopter::new(services, planner, pipeline),
             rotations: RotationFinder::new(services, planner),
-            leftovers: LeftoverFinder::new(services, stacks),
         }
     }
 
@@ -187,7 +175,7 @@ impl ApplyPlanner {
         planned: &'a PlanOutput,
         rows: &'a [Row],
     ) -> OutputForecast<'a> {
-        OutputForecast { forma, planned, rows, reader: &*self.reader, key: &self.planner.key }
+        OutputForecast { forma, planned, rows, reader: &*self.services.reader, key: &self.services.key }
     }
 
     /// Narrows the request to what its flags select. Also returns the rows of the project's targets.
@@ -199,11 +187,12 @@ impl ApplyPlanner {
     ) -> Result<(Selected<'a>, Vec<Row>), ControlError> {
         let _stage = Stage::for_names("select", || stack_labels(&whole.forma));
         validate::check_no_repetition(&whole.forma)?;
-        let renames = self.renamer.renames(clearance, project, whole).await?;
+        let renames = stack_renames(&self.services, clearance, project, whole).await?;
         let narrowed = selection::narrowed(&whole.forma, &whole.options.decisions)?;
-        let targets = self.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.reader.rows(&target_stack(project)).await?;
         let selected = narrowed.as_ref().unwrap_or(&*whole.forma);
-        let completed = self.targets.with_stored_credentials(clearance, project, selected, &targets).await?;
+        let completed =
+            with_stored_credentials(&self.services, clearance, project, selected, &targets).await?;
         let request = match completed.or(narrowed) {
             Some(forma) => Cow::Owned(ApplyForma { forma: Arc::new(forma), ..whole.clone() }),
             None => Cow::Borrowed(whole),
@@ -221,18 +210,21 @@ impl ApplyPlanner {
         let Selected { project, whole, request, .. } = selected;
         let _stage = Stage::for_names("declare", || stack_labels(&request.forma));
         let ApplyForma { mode, on_failure, .. } = **request;
-        let mut desired =
-            desired(&request.forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
+        let mut desired = desired(
+            &request.forma,
+            &DesireRequest { project, mode, on_failure, catalog: &*self.services.catalog },
+        );
         let mut warnings = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
         object_requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
-        let imports = |name: &_| self.catalog.get(name).map(|rules| rules.abilities().imports);
+        let imports = |name: &_| self.services.catalog.get(name).map(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
 
         admit_declarations(&self.pipeline, clearance, &desired, &targets).await?;
-        self.stacks.cover_policies(clearance, project, PolicyEdits::of(&request.forma, request.mode)).await?;
-        warnings.extend(self.stacks.check_outputs(clearance, project, &request.forma).await?);
+        cover_policies(&self.services, clearance, project, PolicyEdits::of(&request.forma, request.mode))
+            .await?;
+        warnings.extend(check_outputs(&self.services, clearance, project, &request.forma).await?);
 
-        let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
+        let mut stacks = known_stacks(&self.services, &desired, &request.forma).await?;
         super::safeguards::add_stack_flags(&whole.forma, &mut stacks);
         self.check_stacks_exist(clearance, project, request, &stacks).await?;
         warnings.extend(request.origin().check(
@@ -240,7 +232,7 @@ impl ApplyPlanner {
             &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
-        let doubtful = self.leftovers.add_emptied(request, &stacks, &mut desired).await?;
+        let doubtful = add_emptied(&self.services, request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         Ok(Declared { desired, findings: Findings { stacks, doubtful, replacements, instances, warnings } })
     }
@@ -265,7 +257,7 @@ impl ApplyPlanner {
         moves::add_whole_source(whole, &mut input);
         self.allow_moves(clearance, request, stacks, &mut input).await?;
         warnings.extend(stack_alias::check_origins(request, renames)?);
-        self.renamer.add_renames(renames, stacks, &mut input).await?;
+        add_renames(&self.services, renames, stacks, &mut input).await?;
         warnings.extend(self.exclude(&request.forma, &mut input).await?);
         self.former_rows.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
@@ -302,7 +294,7 @@ impl ApplyPlanner {
             warnings.extend(self.patches.complete_patch(&whole.forma.defaults, &mut input).await?);
             self.planner.load(clearance, &mut input).await?;
         }
-        create_options::drop_spent(&self.catalog, &mut input);
+        create_options::drop_spent(&self.services.catalog, &mut input);
         if instances.is_empty() {
             self.adopter.drop_spent_imports(clearance, &mut input).await?;
         }
@@ -387,23 +379,25 @@ impl ApplyPlanner {
         let plan = &mut state.output.plan;
         let _stage = Stage::for_desired("record", &input.desired);
         let mut changes =
-            self.stacks.records_for(&request.forma, request.mode, &request.origin(), &stacks, plan).await?;
-        warnings.extend(self.renamer.follow_renames(clearance, renames, &stacks, plan, &mut changes).await?);
+            records_for(&self.services, &request.forma, request.mode, &request.origin(), &stacks, plan)
+                .await?;
+        warnings
+            .extend(follow_renames(&self.services, clearance, renames, &stacks, plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
-        warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
+        warnings.extend(earlier_versions(&self.services, project, &stacks).await?);
         warnings.extend(paused::warnings(&request.forma, &stacks));
         warnings.extend(crate::planning::declared_roots::policy_warnings(&request.forma, &stacks));
         if request.mode == Mode::Patch {
-            warnings.extend(patch_marks::policy_warnings(&self.stacks, &stacks, plan).await?);
+            warnings.extend(patch_marks::policy_warnings(&self.services, &stacks, plan).await?);
         }
         // A takeover has no step, and a review needs a change.
         if self.pipeline.approvals.guards_takeover(plan, &input.relocations.places).await? {
             settings.extend(SettingChange::of_takeovers(&request.forma, plan, &input.relocations.places));
         }
         settings::attach_declared(&request.forma, plan, settings);
-        warnings.extend(self.leftovers.emptied_stacks(request, &stacks, &doubtful, plan).await?);
-        warnings.extend(self.leftovers.left_by_apply(clearance, whole, plan).await?);
+        warnings.extend(emptied_stacks(&self.services, request, &stacks, &doubtful, plan).await?);
+        warnings.extend(left_by_apply(&self.services, clearance, whole, plan).await?);
         plan.restore = request.options.restores.then_some(RestoreRole::Apply);
         Ok(Recorded { state, records, warnings })
     }
@@ -461,7 +455,7 @@ impl ApplyPlanner {
         let mut error = ControlError::invalid_template(&found);
         let referred = request.forma.known_stacks.iter().map(|stack| stack.label.to_string()).collect();
         let labels = StackLabels { declared: BTreeSet::new(), referred };
-        labels.suggest(&self.stacks, principal, project, &mut error.diagnostics).await?;
+        labels.suggest(&self.services, principal, project, &mut error.diagnostics).await?;
         Err(error)
     }
 
@@ -473,11 +467,11 @@ impl ApplyPlanner {
         targets: Vec<Row>,
     ) -> Result<TargetReplacements, ControlError> {
         ReapedTargets::among(&targets).check_declared(forma)?;
-        self.validator.check_api_versions(forma, &targets).await?;
-        let replacements = self.targets.replacements(forma, &targets)?;
+        check_api_versions(&self.services, forma, &targets).await?;
+        let replacements = target_replacements(&self.services, forma, &targets)?;
         mark(desired, &replacements);
         secret_settings::seal(desired, forma, &targets);
-        self.validator.check_valid(forma, desired, &targets)?;
+        check_valid(&self.services, forma, desired, &targets)?;
         if self.leaves_targets_alone(desired, targets) {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
@@ -520,7 +514,7 @@ impl ApplyPlanner {
             .await?;
         let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
         if !has_targets
-            || changes_targets(&output.plan) && !self.targets.can_wait(&output.plan, &input.rows).await?
+            || changes_targets(&output.plan) && !can_wait(&self.services, &output.plan, &input.rows).await?
         {
             return Ok(output);
         }

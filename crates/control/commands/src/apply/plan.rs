@@ -7,9 +7,11 @@ use crate::formae::Formae;
 use crate::planning::local_files::LocalFiles;
 use crate::planning::lookups::PlannedOutputs;
 use crate::planning::notes;
+use crate::records::effects::sign_policies;
 use crate::records::upstream;
 use crate::start::PlannedForma;
 use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::ProjectId;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan};
@@ -49,7 +51,8 @@ impl Formae {
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             let preview =
                 self.assess_forma(clearance, &project, request, unchanged, Intent::Preview).await?.preview();
-            let snapshot = plan_snapshot(&self.pipeline, &self.catalog, request, &preview.prepared).await?;
+            let snapshot =
+                plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
             Ok(PlannedForma {
                 lookups: request.forma.lookups.clone(),
                 composition: request.forma.composition(),
@@ -73,7 +76,7 @@ impl Formae {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             self.applies.planned_outputs(clearance, &project, request).await
         })
     }
@@ -87,7 +90,7 @@ impl Formae {
         unchanged: Option<Box<UnchangedStacks>>,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
-        self.projects.check_project_exists(project).await?;
+        check_project_exists(&self.services, project).await?;
         let (mut prepared, mut checks) =
             self.applies.prepare_with_rotations(clearance, project, request).await?;
         prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
@@ -96,12 +99,13 @@ impl Formae {
         match intent {
             Intent::Preview => prepared.notes = notes::lines(&request.forma, &prepared.plan),
             Intent::Save | Intent::Review => {
-                prepared.notes = notes::notes(&self.catalog, &request.forma, &prepared.plan).saved(clearance);
+                prepared.notes =
+                    notes::notes(&self.services.catalog, &request.forma, &prepared.plan).saved(clearance);
                 prepared.takes_decisions_later = true;
             }
             Intent::Run => {
-                prepared.notes = notes::notes(&self.catalog, &request.forma, &prepared.plan);
-                self.stacks.sign_policies(clearance, project, &mut prepared.records).await?;
+                prepared.notes = notes::notes(&self.services.catalog, &request.forma, &prepared.plan);
+                sign_policies(&self.services, clearance, project, &mut prepared.records).await?;
             }
         }
         if intent != Intent::Preview {
@@ -109,7 +113,7 @@ impl Formae {
             let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
             Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
             prepared.file_changes = self.applies.file_changes(project, request, &checks.warnings).await?;
-            Box::pin(upstream::catch_up(&self.stacks, &request.forma, request.mode, &mut prepared)).await?;
+            Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared)).await?;
             if prepared.plan.is_no_op() {
                 prepared.confirms = super::confirmed_parts::of(request, &prepared.plan);
             }

@@ -5,9 +5,11 @@
 
 use super::ApplyForma;
 use crate::planning::FormaPlanInput;
-use crate::records::FormaStacks;
 use crate::records::address::Address;
-use crate::records::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
+use crate::records::stacks::secret_outputs::follow_outputs;
+use crate::records::stacks::{
+    FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks, known_stack,
+};
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan, ProjectId,
     StackDesired, StackKey, TypeName,
@@ -16,9 +18,8 @@ use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::{Forma, Stack};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{ObjectWrite, Reader, Record as _};
+use formwork_store_core::{ObjectWrite, Record as _};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.
 pub(crate) struct StackRename {
@@ -33,152 +34,137 @@ impl StackRename {
     }
 }
 
-/// Adds the renames of stacks to an apply.
-pub(crate) struct StackRenamer {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
+/// The renames that a forma asks for. An alias that names no existing stack is ignored.
+///
+/// # Errors
+/// `FORBIDDEN`; `VALIDATION_FAILED` if both stacks exist, another project owns the old one, or the request covers
+/// only part of the stack.
+pub(crate) async fn stack_renames(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    request: &ApplyForma,
+) -> Result<Vec<StackRename>, ControlError> {
+    let forma = &*request.forma;
+    let mut renames = Vec::new();
+    for stack in &forma.stacks {
+        let Some(alias) = stack.alias.as_deref() else { continue };
+        if !forma.resources.iter().any(|resource| resource.stack == stack.label) {
+            continue;
+        }
+        let Some(old) = known_stack(services, project, alias).await?.record else { continue };
+        let rename = StackRename { from: old, to: stack.label.to_string() };
+        let new = known_stack(services, project, &stack.label).await?.record;
+        // The new stack may exist only as the result of this same, unfinished rename.
+        let would_merge = match new.map(|record| record.doc.renamed_from) {
+            None => false,
+            Some(Some(former)) if former == rename.former() => false,
+            // The rename is finished, and another stack has taken the old label since.
+            Some(Some(former)) if former.label == alias => continue,
+            Some(_) => true,
+        };
+        clearance.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
+        if would_merge {
+            return Err(both_exist(forma, stack, alias));
+        }
+        request.origin_of(&stack.label).check_reached(std::slice::from_ref(&rename.from.doc))?;
+        if let Some(chart) = forma.waiting_charts().find(|chart| chart.stack == *stack.label) {
+            return Err(ControlError::validation(format!(
+                "Cannot rename the stack `{alias}` while its chart `{}` waits. Apply the new name and the change that the chart looks up one after the other.",
+                chart.label
+            )));
+        }
+        if request.mode == Mode::Patch
+            || !forma.selection.only.is_empty()
+            || !forma.selection.exclude.is_empty()
+        {
+            return Err(ControlError::validation(format!(
+                "Cannot rename the stack `{alias}` to `{}` in a partial apply. Apply the whole forma with `--mode reconcile` first.",
+                stack.label
+            )));
+        }
+        renames.push(rename);
+    }
+    Ok(renames)
 }
 
-impl StackRenamer {
-    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+/// Adds the old stacks to the input of a plan, and lets each new stack start from the record of its old one.
+pub(crate) async fn add_renames(
+    services: &Services,
+    renames: &[StackRename],
+    stacks: &mut [NamedStack],
+    input: &mut FormaPlanInput,
+) -> Result<(), ControlError> {
+    for rename in renames {
+        let old = &rename.from;
+        for stack in stacks.iter_mut().filter(|stack| stack.label == rename.to && stack.record.is_none()) {
+            stack.inherited = Some(StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() });
+        }
+        let rows = services.reader.rows(&old.id).await?;
+        let live: BTreeSet<(&TypeName, &Label)> =
+            rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
+        let desired = &mut input.desired;
+        let Some(new) = desired.stacks.iter_mut().find(|stack| *stack.key.name == *rename.to) else {
+            continue;
+        };
+        for resource in &mut new.resources {
+            let found = (std::iter::once(&resource.label).chain(&resource.alias))
+                .find(|label| live.contains(&(&resource.type_name, *label)))
+                .map(|label| format!("{}/{label}", old.doc.label));
+            if let Some(alias) = found {
+                resource.alias = Some(alias.as_str().into());
+            }
+        }
+        let on_failure = new.on_failure;
+        let key = StackKey::new(desired.project.clone(), old.doc.label.as_str());
+        let emptied = StackDesired::nothing(old.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
+        desired.stacks.push(StackDesired { on_failure, ..emptied });
+        input.relocations.names_stacks = true;
     }
+    Ok(())
+}
 
-    /// The renames that a forma asks for. An alias that names no existing stack is ignored.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`; `VALIDATION_FAILED` if both stacks exist, another project owns the old one, or the request covers
-    /// only part of the stack.
-    pub(crate) async fn renames(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        request: &ApplyForma,
-    ) -> Result<Vec<StackRename>, ControlError> {
-        let forma = &*request.forma;
-        let mut renames = Vec::new();
-        for stack in &forma.stacks {
-            let Some(alias) = stack.alias.as_deref() else { continue };
-            if !forma.resources.iter().any(|resource| resource.stack == stack.label) {
-                continue;
-            }
-            let Some(old) = self.stacks.known_stack(project, alias).await?.record else { continue };
-            let rename = StackRename { from: old, to: stack.label.to_string() };
-            let new = self.stacks.known_stack(project, &stack.label).await?.record;
-            // The new stack may exist only as the result of this same, unfinished rename.
-            let would_merge = match new.map(|record| record.doc.renamed_from) {
-                None => false,
-                Some(Some(former)) if former == rename.former() => false,
-                // The rename is finished, and another stack has taken the old label since.
-                Some(Some(former)) if former.label == alias => continue,
-                Some(_) => true,
-            };
-            clearance.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
-            if would_merge {
-                return Err(both_exist(forma, stack, alias));
-            }
-            request.origin_of(&stack.label).check_reached(std::slice::from_ref(&rename.from.doc))?;
-            if let Some(chart) = forma.waiting_charts().find(|chart| chart.stack == *stack.label) {
-                return Err(ControlError::validation(format!(
-                    "Cannot rename the stack `{alias}` while its chart `{}` waits. Apply the new name and the change that the chart looks up one after the other.",
-                    chart.label
-                )));
-            }
-            if request.mode == Mode::Patch
-                || !forma.selection.only.is_empty()
-                || !forma.selection.exclude.is_empty()
-            {
-                return Err(ControlError::validation(format!(
-                    "Cannot rename the stack `{alias}` to `{}` in a partial apply. Apply the whole forma with `--mode reconcile` first.",
-                    stack.label
-                )));
-            }
-            renames.push(rename);
-        }
-        Ok(renames)
+/// Points the outputs of stacks outside the forma at the new addresses of the resources that a rename moves.
+/// Returns a warning for each of those stacks that the caller may see.
+///
+/// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
+pub(crate) async fn follow_renames(
+    services: &Services,
+    clearance: &Clearance,
+    renames: &[StackRename],
+    named: &[NamedStack],
+    plan: &Plan,
+    changes: &mut RecordChanges,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let mut warnings = Vec::new();
+    if renames.is_empty() {
+        return Ok(warnings);
     }
-
-    /// Adds the old stacks to the input of a plan, and lets each new stack start from the record of its old one.
-    pub(crate) async fn add_renames(
-        &self,
-        renames: &[StackRename],
-        stacks: &mut [NamedStack],
-        input: &mut FormaPlanInput,
-    ) -> Result<(), ControlError> {
-        for rename in renames {
-            let old = &rename.from;
-            for stack in stacks.iter_mut().filter(|stack| stack.label == rename.to && stack.record.is_none())
-            {
-                stack.inherited = Some(StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() });
-            }
-            let rows = self.reader.rows(&old.id).await?;
-            let live: BTreeSet<(&TypeName, &Label)> =
-                rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
-            let desired = &mut input.desired;
-            let Some(new) = desired.stacks.iter_mut().find(|stack| *stack.key.name == *rename.to) else {
-                continue;
-            };
-            for resource in &mut new.resources {
-                let found = (std::iter::once(&resource.label).chain(&resource.alias))
-                    .find(|label| live.contains(&(&resource.type_name, *label)))
-                    .map(|label| format!("{}/{label}", old.doc.label));
-                if let Some(alias) = found {
-                    resource.alias = Some(alias.as_str().into());
-                }
-            }
-            let on_failure = new.on_failure;
-            let key = StackKey::new(desired.project.clone(), old.doc.label.as_str());
-            let emptied =
-                StackDesired::nothing(old.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
-            desired.stacks.push(StackDesired { on_failure, ..emptied });
-            input.relocations.names_stacks = true;
+    let is_renamed = |label: &str| renames.iter().any(|rename| rename.from.doc.label == label);
+    let moves = plan.steps.iter().filter_map(|step| {
+        let Action::Rename { from } = &step.action else { return None };
+        let old = step.move_source()?.stack.filter(|label| is_renamed(label))?;
+        let new = &named.iter().find(|stack| stack.id == step.stack)?.label;
+        let type_name = step.type_name.as_str();
+        Some([
+            Address { stack: old, type_name, label: from.as_str() },
+            Address { stack: new, type_name, label: step.label.as_str() },
+        ])
+    });
+    let moves: Vec<[Address<'_>; 2]> = moves.collect();
+    for StackRecord { id, mut doc, original, .. } in all_stacks(&*services.reader, &plan.project).await? {
+        let label = doc.label.clone();
+        if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|stack| stack.label == label) {
+            continue;
         }
-        Ok(())
+        if follow_outputs(services, &plan.project, &id, &mut doc.outputs, &moves) {
+            if clearance.sees_stack(&label) {
+                warnings.push(outputs_follow(&label));
+            }
+            changes.writes.push(ObjectWrite::Update(doc.change(&original)));
+        }
     }
-
-    /// Points the outputs of stacks outside the forma at the new addresses of the resources that a rename moves.
-    /// Returns a warning for each of those stacks that the caller may see.
-    ///
-    /// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
-    pub(crate) async fn follow_renames(
-        &self,
-        clearance: &Clearance,
-        renames: &[StackRename],
-        named: &[NamedStack],
-        plan: &Plan,
-        changes: &mut RecordChanges,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut warnings = Vec::new();
-        if renames.is_empty() {
-            return Ok(warnings);
-        }
-        let is_renamed = |label: &str| renames.iter().any(|rename| rename.from.doc.label == label);
-        let moves = plan.steps.iter().filter_map(|step| {
-            let Action::Rename { from } = &step.action else { return None };
-            let old = step.move_source()?.stack.filter(|label| is_renamed(label))?;
-            let new = &named.iter().find(|stack| stack.id == step.stack)?.label;
-            let type_name = step.type_name.as_str();
-            Some([
-                Address { stack: old, type_name, label: from.as_str() },
-                Address { stack: new, type_name, label: step.label.as_str() },
-            ])
-        });
-        let moves: Vec<[Address<'_>; 2]> = moves.collect();
-        for StackRecord { id, mut doc, original, .. } in all_stacks(&*self.reader, &plan.project).await? {
-            let label = doc.label.clone();
-            if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|stack| stack.label == label)
-            {
-                continue;
-            }
-            if self.stacks.follow_outputs(&plan.project, &id, &mut doc.outputs, &moves) {
-                if clearance.sees_stack(&label) {
-                    warnings.push(outputs_follow(&label));
-                }
-                changes.writes.push(ObjectWrite::Update(doc.change(&original)));
-            }
-        }
-        Ok(warnings)
-    }
+    Ok(warnings)
 }
 
 /// The warning that a stack's outputs are rewritten for a rename.

@@ -2,10 +2,10 @@
 
 use super::ApplyForma;
 use super::phases::ApplyPlanner;
-use crate::records::stacks::NamedStack;
 use crate::records::stacks::expiry::end;
-use crate::records::stacks::policies::{effective, rewrite};
+use crate::records::stacks::policies::{effective, named_policies, rewrite};
 use crate::records::stacks::settings::SettingChange;
+use crate::records::stacks::{NamedStack, inputs_digest, stacks_labelled};
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, Path, ProjectId};
 use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
@@ -28,15 +28,15 @@ impl ApplyPlanner {
             return Ok(changes);
         }
         let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
-        for stack in self.stacks.stacks_labelled(project, &labels).await? {
+        for stack in stacks_labelled(&self.services, project, &labels).await? {
             let origin = request.origin_of(&stack.label);
             let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
                 continue;
             };
             record.doc.source_file.clone_from(&origin.file);
             record.doc.resources_file.clone_from(&origin.file);
-            record.doc.source_inputs = self.stacks.inputs_digest(forma.inputs_of(&stack.label));
-            changes.push(rewrite(&*self.reader, project, &record).await?);
+            record.doc.source_inputs = inputs_digest(&self.services, forma.inputs_of(&stack.label));
+            changes.push(rewrite(&*self.services.reader, project, &record).await?);
         }
         Ok(changes)
     }
@@ -53,9 +53,9 @@ impl ApplyPlanner {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let mut shared = self.stacks.named_policies(project).await?;
+        let mut shared = named_policies(&self.services, project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let overdue = changes.into_iter().filter_map(|change| {
             let stack = stacks.iter().find(|stack| Some(&stack.label) == change.stack.as_ref())?;
             let created_at = stack.created_at().unwrap_or(now);

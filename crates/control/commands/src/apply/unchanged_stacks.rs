@@ -9,7 +9,7 @@ use crate::formae::Formae;
 use crate::planning::checks::CommandChecks;
 use crate::planning::{notes, selection};
 use crate::records::stacks::settings::SettingChange;
-use crate::records::stacks::stack_labels;
+use crate::records::stacks::{known_stack, stack_labels};
 use crate::records::upstream::{catch_up, declared_stacks};
 use formwork_core_model::{Action, Diagnostic, Patch, ProjectId, RowRef, StackId, Step, is_target_stack};
 use formwork_deploy::assess::{AssessRequest, Preview};
@@ -91,7 +91,7 @@ pub(crate) fn narrow<'a, 'r: 'a>(
             let is_applied = |part: &Part| {
                 part.stacks.iter().any(|label| changed.stacks.contains(&stack_id(project, label)))
             };
-            whole.notes.variables = notes::variables(&formae.catalog, forma, project, is_applied);
+            whole.notes.variables = notes::variables(&formae.services.catalog, forma, project, is_applied);
         }
         Ok(Narrowed {
             request: Cow::Owned(ApplyForma { forma: Arc::new(changed.part_of(forma)), ..request.clone() }),
@@ -115,7 +115,7 @@ async fn add_side_records(
         step.action = Action::NoOp;
     }
     whole.file_changes = formae.applies.file_changes(&changed.project, request, warnings).await?;
-    Box::pin(catch_up(&formae.stacks, &request.forma, request.mode, whole)).await?;
+    Box::pin(catch_up(&formae.services, &request.forma, request.mode, whole)).await?;
     whole.file_changes.retain(|change| !changed.stacks.contains(&StackId::from(change.id.as_str())));
     // The change of one stack must not outdate the saved plans of all others.
     if changed.is_empty() {
@@ -131,7 +131,7 @@ async fn has_existing_stack(
     forma: &Forma,
 ) -> Result<bool, ControlError> {
     for label in stack_labels(forma) {
-        if formae.stacks.known_stack(project, &label).await?.record.is_some() {
+        if known_stack(&formae.services, project, &label).await?.record.is_some() {
             return Ok(true);
         }
     }

@@ -1,7 +1,8 @@
 //! Checks a forma without planning it.
 
 use crate::formae::Formae;
-use crate::planning::validate::check_no_repetition;
+use crate::planning::api_versions::check_api_versions;
+use crate::planning::validate::{check_no_repetition, check_valid};
 use formwork_access::authorise;
 use formwork_core_model::{ErrorCode, Mode, OnFailure, ProjectId, target_stack};
 use formwork_deploy::authorise::Purpose;
@@ -30,17 +31,17 @@ impl Formae {
             let project = authorise::project_of(principal, project)?;
             let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_no_repetition(forma)?;
-            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let targets = self.services.reader.rows(&target_stack(&project)).await?;
             let request = DesireRequest {
                 project: &project,
                 mode: Mode::Reconcile,
                 on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
+                catalog: &*self.services.catalog,
             };
             let desired = desired(forma, &request);
             clearance.authorise_declared(&desired, &targets).await?;
-            self.validator.check_api_versions(forma, &targets).await?;
-            self.validator.check_valid(forma, &desired, &targets)?;
+            check_api_versions(&self.services, forma, &targets).await?;
+            check_valid(&self.services, forma, &desired, &targets)?;
             if !with_providers {
                 return Ok(());
             }
@@ -69,7 +70,7 @@ impl Formae {
                 project,
                 mode: Mode::Reconcile,
                 on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
+                catalog: &*self.services.catalog,
             };
             let result = self.pipeline.consultant.validate_roots(&desired(forma, &request)).await;
             if result.found.has_errors() {

@@ -6,14 +6,19 @@ mod objects;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
-use crate::planning::left_behind::FormaRun;
+use crate::planning::left_behind::{FormaRun, left_by_destroy};
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
-use crate::records::FormaStacks;
-use crate::records::effects::PolicyEdits;
+use crate::planning::targets::check_destroyed_targets;
+use crate::records::effects::{PolicyEdits, confine_policy_run, cover_expiry, cover_policies};
+use crate::records::reaped::reaped_targets;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
-use crate::records::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks, stack_labels};
+use crate::records::stacks::policies::policy_deletions;
+use crate::records::stacks::upstreams::order_as_applied;
+use crate::records::stacks::{
+    NamedStack, RecordChanges, StackRecord, all_stacks, known_stack, stack_labels, stack_rows,
+};
 use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
 use formwork_access::actors::EXPIRER;
@@ -37,6 +42,7 @@ use formwork_identity::{EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
+use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -294,12 +300,12 @@ fn would_cascade(dependents: usize) -> Diagnostic {
 
 /// The checks of a destroy that wait until its plan has passed the safety laws.
 struct DestroyChecks<'a> {
+    services: &'a Services,
     what: &'a DestroySelector,
     warnings: Vec<Diagnostic>,
     /// The rows that an earlier undo has marked, and that the request does not select by their labels.
     marked: BTreeSet<RowId>,
     catalog: &'a TypeCatalog,
-    stacks: &'a FormaStacks,
 }
 
 #[async_trait]
@@ -329,7 +335,7 @@ impl FrontEndChecks for DestroyChecks<'_> {
         context: &GuardContext<'_>,
         _: &mut Assessment,
     ) -> Result<(), ControlError> {
-        check_plan_deletes(self.stacks, context, self.what.forma()).await
+        check_plan_deletes(self.services, context, self.what.forma()).await
     }
 
     /// Refuses to delete an object that an undo has kept.
@@ -382,13 +388,13 @@ impl Formae {
             }
             let origin = &Origin::of(&request.options);
             let loading = Stage::for_names("load", || request.what.named());
-            let mut all = self.stacks.stack_rows(&project).await?;
-            let stacks = all_stacks(&*self.reader, &project).await?;
+            let mut all = stack_rows(&self.services, &project).await?;
+            let stacks = all_stacks(&*self.services.reader, &project).await?;
             drop(loading);
             crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
             if to_delete.is_empty() {
-                check_project_known(&*self.reader, principal, &project).await?;
+                check_project_known(&*self.services.reader, principal, &project).await?;
             }
             // A preview shows the dependents instead of failing on them.
             let may_cascade = request.options.cascade || intent == Intent::Preview;
@@ -401,7 +407,7 @@ impl Formae {
             clearance.authorise(target_deletions(&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
             if let DestroySelector::Declared(forma) = &request.what {
-                warnings.extend(self.targets.check_destroyed_targets(forma, origin, &all, &selected)?);
+                warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
             }
             if !dependents.is_empty() && !request.options.cascade {
                 if !may_cascade {
@@ -413,7 +419,7 @@ impl Formae {
                 // Objects on a reaped target may still exist, so only a user may decide to forget them.
                 let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
-                self.stacks.reaped(&project).await?.check_none_of(targets)?;
+                reaped_targets(&self.services, &project).await?.check_none_of(targets)?;
             }
             // The forma's named policies are deleted too, unless a remaining stack uses them.
             let RecordChanges { writes: records, settings } = match request.what.whole_forma() {
@@ -425,11 +431,11 @@ impl Formae {
                     };
                     let remains =
                         |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
-                    self.stacks.policy_deletions(&project, forma, remains).await?
+                    policy_deletions(&self.services, &project, forma, remains).await?
                 }
                 None => RecordChanges::default(),
             };
-            self.stacks.cover_policies(clearance, &project, PolicyEdits::deleting(&settings)).await?;
+            cover_policies(&self.services, clearance, &project, PolicyEdits::deleting(&settings)).await?;
             // Plan the deletions, with the forma's credentials where the stored ones do not work.
             let mut known_places = Places::default();
             let credentials = match &request.what {
@@ -455,17 +461,17 @@ impl Formae {
             };
             prepared.secrets.extend(credentials);
             let plan = Arc::make_mut(&mut prepared.plan);
-            self.stacks.order_as_applied(request.what.forma(), plan, &mut prepared.handover).await?;
+            order_as_applied(&self.services, request.what.forma(), plan, &mut prepared.handover).await?;
             if prepared.plan.order.is_some() {
                 prepared.hash = prepared.plan.hash();
             }
             Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
             if let Some(forma) = request.what.whole_forma() {
                 let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-                warnings.extend(self.leftovers.left_by_destroy(clearance, run, &all, &prepared.plan).await?);
+                warnings.extend(left_by_destroy(&self.services, clearance, run, &all, &prepared.plan).await?);
             }
             if let Some(forma) = request.what.forma() {
-                prepared.notes = notes(&self.catalog, forma, &prepared.plan);
+                prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
             }
             // The deleted policies are part of the plan, and so of its hash.
             if !settings.is_empty() {
@@ -482,8 +488,8 @@ impl Formae {
                 what: &request.what,
                 warnings,
                 marked,
-                catalog: &self.catalog,
-                stacks: &self.stacks,
+                catalog: &self.services.catalog,
+                services: &self.services,
             };
             let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
             let request = AssessRequest { clearance, options: &request.options, intent };
@@ -496,9 +502,9 @@ impl Formae {
 
     /// Makes the deletes of the rows that an earlier undo has marked put back what they have replaced. Returns all marked rows.
     async fn finish_undo(&self, prepared: &mut PreparedPlan) -> Result<BTreeSet<RowId>, ControlError> {
-        let marked = marked_rows(&*self.reader, &prepared.plan, &prepared.rows).await?;
+        let marked = marked_rows(&*self.services.reader, &prepared.plan, &prepared.rows).await?;
         if !marked.is_empty() {
-            put_back(Arc::make_mut(&mut prepared.plan), &prepared.rows, &self.catalog, &|row| {
+            put_back(Arc::make_mut(&mut prepared.plan), &prepared.rows, &self.services.catalog, &|row| {
                 marked.contains(row)
             });
             prepared.hash = prepared.plan.hash();
@@ -519,7 +525,7 @@ impl Formae {
         let mode = Mode::Reconcile;
         let on_failure = OnFailure::Continue;
         let mut declared =
-            desired(forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
+            desired(forma, &DesireRequest { project, mode, on_failure, catalog: &*self.services.catalog });
         declared.stacks.retain(|stack| is_target_stack(&stack.id));
         let stored = || all.iter().flat_map(|(_, rows)| rows);
         let mut rows: Vec<Row> = stored().filter(|row| is_target_stack(&row.stack)).cloned().collect();
@@ -545,7 +551,7 @@ impl Formae {
         // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, principal.actor.as_str()) {
             let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
-            self.stacks.cover_expiry(&self.pipeline, principal, project, expired, &others).await?;
+            cover_expiry(&self.services, &self.pipeline, principal, project, expired, &others).await?;
         }
         let ids = |labels: &BTreeSet<String>| -> BTreeSet<StackId> {
             labels.iter().map(|label| stack_id(project, label)).collect()
@@ -562,7 +568,7 @@ impl Formae {
             .authorise(principal, project, purpose, Effects::on_stacks(stacks))
             .await?;
         if let DestroySelector::Stack(stack) = &request.what {
-            self.stacks.confine_policy_run(&clearance, project, stack).await?;
+            confine_policy_run(&self.services, &clearance, project, stack).await?;
         }
         Ok(clearance)
     }
@@ -581,9 +587,9 @@ impl Formae {
         let mut reached = Vec::new();
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
             if named.contains(label) || rows.iter().any(|row| selected.contains(&row.id)) {
-                stacks.push(self.stacks.known_stack(project, label).await?);
+                stacks.push(known_stack(&self.services, project, label).await?);
             } else if request.options.cascade && rows.iter().any(|row| to_delete.contains(&row.id)) {
-                reached.push(self.stacks.known_stack(project, label).await?);
+                reached.push(known_stack(&self.services, project, label).await?);
             }
         }
         let forma = request.what.forma();

@@ -6,6 +6,7 @@ use super::{DestroySet, listing_dependents};
 use crate::apply::ApplyForma;
 use crate::formae::Formae;
 use crate::planning::only::OnlySelection;
+use crate::records::stacks::stack_rows;
 use crate::start::{AppliedForma, show_or_start};
 use formwork_core_model::{Action, Mode, OnFailure, OperationKind, ProjectId, Row, StackId, Step, TypeName};
 use formwork_deploy::assess::AssessedPlan;
@@ -43,7 +44,7 @@ impl Formae {
             };
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
             let clearance = &self.planner.authorise(principal, project, purpose, &request.forma).await?;
-            check_no_dependents(clearance, call, &self.stacks.stack_rows(project).await?)?;
+            check_no_dependents(clearance, call, &stack_rows(&self.services, project).await?)?;
             let assessed = self.assess_forma(clearance, project, &request, None, intent).await?;
             check_nothing_else_changes(&assessed, call)?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;

@@ -6,10 +6,10 @@
 mod declarations;
 
 use crate::formae::State;
-use crate::records::from_rows::{Rows, by_id};
-use crate::records::stacks::NamedStack;
-use crate::records::stacks::outputs::{references, row_of};
-use crate::records::stacks::secret_outputs::is_sealed;
+use crate::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
+use crate::records::stacks::outputs::{load_referred, references, row_of};
+use crate::records::stacks::secret_outputs::{is_sealed, open_output};
+use crate::records::stacks::{NamedStack, known_stack, name_of_stack};
 use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_core_model::target::TargetView;
@@ -94,7 +94,7 @@ impl State {
         project: &ProjectId,
         label: &str,
     ) -> Result<ExportRecords, ControlError> {
-        let stack = self.stacks.known_stack(project, label).await?;
+        let stack = known_stack(&self.services, project, label).await?;
         let Some(record) = &stack.record else {
             return Err(ControlError::new(
                 ErrorCode::ResourceNotFound,
@@ -103,21 +103,21 @@ impl State {
         };
         crate::records::selection::check_stack_environment(clearance, &record.doc)?;
         self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
-        let mut rows = self.reader.rows(&stack.id).await?;
+        let mut rows = self.services.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
         let used: BTreeSet<&str> = objects
             .filter(|object| self.may_keep_private(&object.type_name))
             .map(|object| object.target.name.as_str())
             .collect();
-        let mut targets = self.reader.rows(&target_stack(project)).await?;
+        let mut targets = self.services.reader.rows(&target_stack(project)).await?;
         targets.retain(|target| target.current.is_some() && used.contains(target.label.as_str()));
         Ok(ExportRecords { stack, rows, targets })
     }
 
     /// Whether a type's objects may have private bytes. Those of a missing plugin may.
     fn may_keep_private(&self, type_name: &TypeName) -> bool {
-        self.catalog.get(type_name).is_none_or(|rules| rules.abilities().keeps_private())
+        self.services.catalog.get(type_name).is_none_or(|rules| rules.abilities().keeps_private())
     }
 
     /// Authorises the targets, and the secrets that came from other stacks. Returns the targets whose secrets the caller may
@@ -150,14 +150,14 @@ impl State {
                 if own.contains(&id) || !self.may_keep_private(&row.type_name) {
                     continue;
                 }
-                let Some(source) = self.reader.row(&id).await? else { continue };
+                let Some(source) = self.services.reader.row(&id).await? else { continue };
                 if is_target_stack(&source.stack)
                     || source.stack == row.stack
                     || !holds_secret_of(row, &source)
                 {
                     continue;
                 }
-                let stack = self.stacks.name_of_stack(&source.stack).await?;
+                let stack = name_of_stack(&self.services, &source.stack).await?;
                 effects.add(secret_of(&stack, format!("{stack}/{}", source.label)));
             }
         }
@@ -187,11 +187,11 @@ impl State {
             let mut opened = OpenedRow::default();
             if self.may_keep_private(&row.type_name) {
                 opened = self.pipeline.observer.open_row(clearance, row).await?;
-                let properties = self.stacks.properties_of(project, row, &mut known).await?;
+                let properties = properties_of(&self.services, project, row, &mut known).await?;
                 let declared = crate::records::from_rows::expression(&properties);
-                self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
+                load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
                 resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
-                let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
+                let lifecycle = lifecycle_of(&self.services, project, row, &mut known).await?;
                 let dependencies = lifecycle.depends_on.into_iter();
                 resource.depends_on = dependencies.map(|on| resolver.reference(&Ref::to(on))).collect();
                 resource.ignore_changes = lifecycle.ignore_changes;
@@ -204,9 +204,9 @@ impl State {
             snapshot.resources.push(resource);
         }
         for row in &records.targets {
-            let properties = self.stacks.properties_of(project, row, &mut Rows::new()).await?;
+            let properties = properties_of(&self.services, project, row, &mut Rows::new()).await?;
             let declared = crate::records::from_rows::expression(&properties);
-            self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
+            load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {
                 secrets = self.pipeline.observer.open_row(clearance, row).await?.secrets;
@@ -226,7 +226,7 @@ impl State {
         for (name, stored) in doc.outputs {
             let is_secret = is_sealed(&stored);
             let written = if is_secret {
-                self.stacks.opened(&records.stack.id, &name, &stored).map(Secret::into_exposed)
+                open_output(&self.services, &records.stack.id, &name, &stored).map(Secret::into_exposed)
             } else {
                 Some(stored)
             };
@@ -234,7 +234,7 @@ impl State {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
                 return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
             };
-            self.stacks.load_referred(clearance, project, &declared, &mut resolver.stacks).await?;
+            load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
             self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;
             snapshot.outputs.push((name, resolver.of_output(&declared, is_secret)));
         }

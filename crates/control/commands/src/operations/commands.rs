@@ -10,6 +10,7 @@ use formwork_core_model::{
     OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName,
 };
 use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{COMMANDS, Query, Searchable, truth};
@@ -229,7 +230,8 @@ impl Operations {
         Box::pin(async move {
             let project = authorise::project_of(principal, asked.project_id.as_ref())?;
             let query = Self::command_query(principal, asked)?;
-            let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
+            let selected =
+                SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
             let mut found = if let Some(ids) = query.only("id") {
                 selected.among(self.operations_named(ids).await?).await?
             } else {
@@ -250,10 +252,10 @@ impl Operations {
         Box::pin(async move {
             let more = found.len() > limit;
             found.truncate(limit);
-            self.secrets.redact_failures(&mut found, &mut []).await?;
+            redact_failures(&self.services, &mut found, &mut []).await?;
             let mut commands = Vec::with_capacity(found.len());
             let ids: Vec<OperationId> = found.iter().map(|record| record.id.clone()).collect();
-            let first_events = self.reader.first_events(&ids).await?;
+            let first_events = self.services.reader.first_events(&ids).await?;
             for record in found {
                 let state = self.command_state(&record).await?;
                 let state_edit =
@@ -274,10 +276,10 @@ impl Operations {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
         Box::pin(async move {
-            let found = self.reader.operation(id).await?.filter(|record| follows(principal, record));
+            let found = self.services.reader.operation(id).await?.filter(|record| follows(principal, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-            check_operation_environment(&*self.reader, principal, &record).await?;
-            let view = operation_view(&*self.reader, &self.secrets, principal, record).await?;
+            check_operation_environment(&*self.services.reader, principal, &record).await?;
+            let view = operation_view(&*self.services.reader, &self.services, principal, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
                 view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
@@ -293,7 +295,9 @@ impl Operations {
     /// The state of a command. A running one's record does not show whether it was asked to stop.
     async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
         let state = CommandState::of(record);
-        if state == CommandState::InProgress && self.reader.cancel_request(&record.id).await?.is_some() {
+        if state == CommandState::InProgress
+            && self.services.reader.cancel_request(&record.id).await?.is_some()
+        {
             return Ok(CommandState::Canceling);
         }
         Ok(state)
@@ -329,9 +333,9 @@ impl Operations {
         principal: &Principal,
         id: &OperationId,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let found = self.reader.operation(id).await?.filter(|record| follows(principal, record));
+        let found = self.services.reader.operation(id).await?.filter(|record| follows(principal, record));
         let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-        check_operation_environment(&*self.reader, principal, &record).await?;
+        check_operation_environment(&*self.services.reader, principal, &record).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
             return Err(ControlError::new(ErrorCode::CommandAlreadyEnded, message));
@@ -347,11 +351,11 @@ impl Operations {
     ) -> Result<Vec<OperationRecord>, ControlError> {
         let project = authorise::project_of(principal, asked.project_id.as_ref())?;
         let query = Self::command_query(principal, asked)?;
-        let open = self.reader.open_operations().await?;
+        let open = self.services.reader.open_operations().await?;
         let mut running: Vec<OperationRecord> =
             open.into_iter().filter_map(|open| open.record.ok()).collect();
         running.retain(|record| record.project == project && passes(principal, &query, record));
-        let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
+        let selected = SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
         let mut running = selected.among(running).await?;
         if asked.query.is_none() {
             // The newest comes last.
@@ -381,7 +385,7 @@ impl Operations {
     async fn operations_named(&self, ids: Vec<&str>) -> Result<Vec<OperationRecord>, ControlError> {
         let mut found = Vec::new();
         for id in BTreeSet::from_iter(ids) {
-            found.extend(self.reader.operation(&id.into()).await?);
+            found.extend(self.services.reader.operation(&id.into()).await?);
         }
         found.sort_by_key(|record| std::cmp::Reverse(record.started_at));
         Ok(found)
@@ -398,7 +402,7 @@ impl Operations {
         let mut found = Vec::new();
         let mut before = None;
         while found.len() < most {
-            let batch = self.reader.latest_operations(project, before, BATCH).await?;
+            let batch = self.services.reader.latest_operations(project, before, BATCH).await?;
             let Some((last, _)) = batch.last() else { break };
             before = Some(*last);
             for (number, record) in batch {

@@ -16,12 +16,11 @@ use formwork_deploy::approval::{Approvals, ReviewRecord};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::restore::{self, ReportDoc, RestoreStatus};
-use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
+use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_engine::Waiting;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::services::engine::RunningOperations;
 use formwork_store_core::{Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -47,23 +46,24 @@ pub struct OperationView {
 
 /// Lists, follows and cancels operations.
 pub struct Operations {
+    services: Arc<Services>,
     approvals: Arc<Approvals>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    runs: RunningOperations,
-    secrets: SecretHistory,
 }
 
 impl Operations {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>, pipeline: &Pipeline) -> Self {
+    pub fn new(
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        authoriser: &Arc<Authoriser>,
+        pipeline: &Pipeline,
+    ) -> Self {
         Self {
+            services: services.clone(),
             approvals: pipeline.approvals.clone(),
             authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            runs: services.runs.clone(),
-            secrets: SecretHistory::new(services),
+            store: store.clone(),
         }
     }
 
@@ -77,11 +77,16 @@ impl Operations {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
         Box::pin(async move {
-            let found = self.reader.operation(id).await?;
+            let found = self.services.reader.operation(id).await?;
             let record = found
                 .filter(|record| follows(principal, record))
                 .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
-            crate::records::selection::check_operation_environment(&*self.reader, principal, &record).await?;
+            crate::records::selection::check_operation_environment(
+                &*self.services.reader,
+                principal,
+                &record,
+            )
+            .await?;
             Ok(record)
         })
     }
@@ -97,13 +102,13 @@ impl Operations {
     ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
         Box::pin(async move {
             let record = self.record(principal, id).await?;
-            operation_view(&*self.reader, &self.secrets, principal, record).await
+            operation_view(&*self.services.reader, &self.services, principal, record).await
         })
     }
 
     /// Whether an apply has failed, and its restore has not ended.
     async fn awaits_restore(&self, apply: &OperationRecord) -> Result<bool, ControlError> {
-        let status = restore::report_of(&*self.reader, apply).await?.map(|report| report.status);
+        let status = restore::report_of(&*self.services.reader, apply).await?.map(|report| report.status);
         Ok(matches!(status, Some(RestoreStatus::Pending | RestoreStatus::Running)))
     }
 
@@ -120,10 +125,10 @@ impl Operations {
     ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
         Box::pin(async move {
             let record = self.record(principal, id).await?;
-            let mut events = self.reader.events(id, after, limit).await?;
+            let mut events = self.services.reader.events(id, after, limit).await?;
             run_logs::withhold(principal, &record, &mut events);
             if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
-                self.secrets.redact_failures(&mut [record], &mut events).await?;
+                redact_failures(&self.services, &mut [record], &mut events).await?;
             }
             Ok(events)
         })
@@ -136,7 +141,7 @@ impl Operations {
 
     /// The current waits of an operation that runs in this process.
     pub fn waiting(&self, id: &OperationId) -> Vec<Waiting> {
-        self.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
+        self.services.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
     }
 
     /// Waits until an operation ends, in this process or another.
@@ -145,11 +150,11 @@ impl Operations {
     /// Store errors.
     pub fn wait<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            if let Some(handle) = self.runs.handle(id) {
+            if let Some(handle) = self.services.runs.handle(id) {
                 handle.finished().await;
             }
             // Another process may run it or have taken it over, so the store has the final status.
-            while self.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
+            while self.services.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
                 tokio::time::sleep(POLL).await;
             }
             Ok(())
@@ -160,7 +165,7 @@ impl Operations {
     /// operation ends, or runs elsewhere.
     pub fn given_up<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            match self.runs.handle(id) {
+            match self.services.runs.handle(id) {
                 Some(handle) => handle.given_up().await,
                 None => std::future::pending().await,
             }
@@ -170,9 +175,9 @@ impl Operations {
     /// The review that an operation applies. A record that cannot be read counts as none, so that it prevents no cancel.
     async fn review_of(&self, operation: &OperationRecord) -> Option<ReviewRecord> {
         let subject = HistorySubject::About(&operation.project).key();
-        let about = self.reader.history_of(&operation.id, &subject).await.ok()??;
+        let about = self.services.reader.history_of(&operation.id, &subject).await.ok()??;
         let id = read_entry::<Provenance>(about).ok()?.review_id?;
-        ReviewRecord::load(&*self.reader, &id).await.ok()?
+        ReviewRecord::load(&*self.services.reader, &id).await.ok()?
     }
 
     /// Asks an operation to stop, whichever process runs it; `force` also skips its rollback, and gives up its restore.
@@ -187,6 +192,7 @@ impl Operations {
         force: bool,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
+            let reader = &self.services.reader;
             let record = self.record(principal, id).await?;
             let starter = match self.review_of(&record).await {
                 Some(review) => self.approvals.applier(principal, &review).await?,
@@ -210,34 +216,34 @@ impl Operations {
             // The apply itself is over, so its restore is what gets cancelled.
             if has_ended {
                 restore::close(&*self.store, id, &ReportDoc::skipped(restore::GIVEN_UP), Vec::new()).await?;
-                if self.reader.operation(&restore).await?.is_none_or(|record| record.status.is_final()) {
+                if reader.operation(&restore).await?.is_none_or(|record| record.status.is_final()) {
                     return Ok(());
                 }
                 id = &restore;
             }
             self.store.request_cancel(id, force).await?;
             // If this process runs it, it need not wait until it finds the stored request.
-            self.runs.cancel(id, force).await;
+            self.services.runs.cancel(id, force).await;
             Ok(())
         })
     }
 
     /// The operations that run in this process.
     pub fn running(&self) -> Vec<OperationId> {
-        self.runs.running().iter().map(|handle| handle.id().clone()).collect()
+        self.services.runs.running().iter().map(|handle| handle.id().clone()).collect()
     }
 }
 
 /// Loads an operation's events and plan for a caller, with secrets redacted from its failure messages.
 pub(crate) async fn operation_view(
     reader: &dyn Reader,
-    secrets: &SecretHistory,
+    services: &Services,
     principal: &Principal,
     mut record: OperationRecord,
 ) -> Result<OperationView, ControlError> {
     let mut events = reader.events(&record.id, 0, MAX_EVENTS).await?;
     run_logs::withhold(principal, &record, &mut events);
-    secrets.redact_failures(std::slice::from_mut(&mut record), &mut events).await?;
+    redact_failures(services, std::slice::from_mut(&mut record), &mut events).await?;
     run_logs::quote_in_failures(&mut record, &mut events);
     let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());

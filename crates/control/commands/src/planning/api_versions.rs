@@ -1,30 +1,27 @@
 //! Checks that the types and properties of a forma exist in the API version of their target.
 
-use super::validate::FormaValidator;
 use formwork_core_model::{Expr, Row, TargetName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::versions::check;
 use formwork_services::error::ControlError;
-use formwork_services::services::blocking;
+use formwork_services::services::{Services, blocking};
 use std::sync::Arc;
 
-impl FormaValidator {
-    /// Rejects types and properties that their target's API version does not have.
-    ///
-    /// # Errors
-    /// Every such use, with its source location; or a target whose API version has no schema.
-    pub(crate) async fn check_api_versions(
-        &self,
-        forma: &Arc<Forma>,
-        targets: &[Row],
-    ) -> Result<(), ControlError> {
-        let Some(schemas) = self.schemas.clone() else { return Ok(()) };
-        let forma = Arc::clone(forma);
-        let existing = targets.iter().filter_map(of_row).collect();
-        let checked = blocking::spawn(move || check(&forma, existing, &*schemas)).await?;
-        let found = checked.map_err(ControlError::validation)?;
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
-    }
+/// Rejects types and properties that their target's API version does not have.
+///
+/// # Errors
+/// Every such use, with its source location; or a target whose API version has no schema.
+pub(crate) async fn check_api_versions(
+    services: &Services,
+    forma: &Arc<Forma>,
+    targets: &[Row],
+) -> Result<(), ControlError> {
+    let Some(schemas) = services.schemas.clone() else { return Ok(()) };
+    let forma = Arc::clone(forma);
+    let existing = targets.iter().filter_map(of_row).collect();
+    let checked = blocking::spawn(move || check(&forma, existing, &*schemas)).await?;
+    let found = checked.map_err(ControlError::validation)?;
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
 /// The name, namespace and masked configuration of a target's row.

@@ -5,8 +5,8 @@ use super::generators::new_followers;
 use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
 use super::{FormaPlanInput, FormaPlanner};
-use crate::records::from_rows::Rows;
-use crate::records::stacks::StackDoc;
+use crate::records::from_rows::{Rows, ordering_references, rebuild_declaration};
+use crate::records::stacks::{StackDoc, name_of_stack};
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
@@ -105,11 +105,12 @@ impl FormaPlanner {
                 });
                 continue;
             };
-            let resource = self.stacks.rebuild_declaration(&desired.project, row, &mut known).await?;
+            let resource = rebuild_declaration(&self.services, &desired.project, row, &mut known).await?;
             let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
             let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
             // `protect` and `retain` apply even if the apply that declared them has not succeeded yet.
-            if is_new && let Some(record) = StackDoc::load(&*self.reader, row.stack.as_str()).await? {
+            if is_new && let Some(record) = StackDoc::load(&*self.services.reader, row.stack.as_str()).await?
+            {
                 stack.gained.policy = record.doc.unconfirmed_flags().policy();
             }
             if *is_deleted {
@@ -129,7 +130,7 @@ impl FormaPlanner {
             cascade.following.insert(row.id.clone());
             // The rebuilt declaration may refer to stacks that are not loaded yet.
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
-                let Some(referred) = self.reader.row(reference).await? else { continue };
+                let Some(referred) = self.services.reader.row(reference).await? else { continue };
                 if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
                     cascade.known.insert(key, referred.stack);
                 }
@@ -146,7 +147,7 @@ impl FormaPlanner {
     ) -> Result<Vec<Dependent>, ControlError> {
         let FormaPlanInput { rows, cascade, .. } = input;
         let inner = InnerReplacements::find(plan, input);
-        inner.check_exclusion(&self.stacks, input).await?;
+        inner.check_exclusion(&self.services, input).await?;
         // The rows whose dependents are affected: `true` if deleted, `false` if replaced or renamed.
         let mut changing = BTreeMap::new();
         let mut stacks = BTreeSet::from_iter(inner.stacks());
@@ -176,10 +177,10 @@ impl FormaPlanner {
         }
         // Dependents may be in stacks that are not loaded.
         for stack in stacks {
-            for (referrer, on) in self.reader.inbound(stack).await? {
+            for (referrer, on) in self.services.reader.inbound(stack).await? {
                 let is_changing = changing.contains_key(&on) || inner.has(&on);
                 if is_changing && is_new(&referrer) && !reached.contains_key(&referrer) {
-                    let row = self.reader.row(&referrer).await?.filter(Row::is_live);
+                    let row = self.services.reader.row(&referrer).await?.filter(Row::is_live);
                     reached.extend(row.map(|row| (referrer, row)));
                 }
             }
@@ -187,12 +188,12 @@ impl FormaPlanner {
         let mut dependents = Vec::with_capacity(reached.len());
         for row in reached.into_values() {
             if !row.references.iter().any(|on| changing.contains_key(on))
-                && inner.affecting(&self.stacks, &row).await?.is_none()
+                && inner.affecting(&self.services, &row).await?.is_none()
             {
                 continue;
             }
             // A dependent survives a deletion if its `dependsOn` is the only link.
-            let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
+            let ordering = ordering_references(&self.services, &plan.project, &row).await?;
             let is_deleted =
                 row.references.iter().any(|on| changing.get(on) == Some(&true) && !ordering.contains(on));
             dependents.push(Dependent { row, is_deleted });
@@ -222,14 +223,14 @@ impl FormaPlanner {
         }
         let mut warnings = Vec::new();
         for stack in stacks {
-            for (referrer, on) in self.reader.inbound(stack).await? {
+            for (referrer, on) in self.services.reader.inbound(stack).await? {
                 let Some(label) = created.get(&on) else { continue };
                 if plan.steps.iter().any(|step| step.row.existing() == Some(&referrer)) {
                     continue;
                 }
-                let Some(row) = self.reader.row(&referrer).await? else { continue };
+                let Some(row) = self.services.reader.row(&referrer).await? else { continue };
                 let dependent = if clearance.sees_row(&row).await? {
-                    let name = self.stacks.name_of_stack(&row.stack).await?;
+                    let name = name_of_stack(&self.services, &row.stack).await?;
                     format!("`{name}/{}`", row.label)
                 } else {
                     HIDDEN_RESOURCE.to_owned()
@@ -260,7 +261,7 @@ impl FormaPlanner {
             return Ok(());
         }
         let targets = target_stack(&plan.project);
-        let inbound = self.reader.inbound(&targets).await?;
+        let inbound = self.services.reader.inbound(&targets).await?;
         let leaving = leaving(plan);
         let mut found = Diagnostics::default();
         for target in &forma.targets {
@@ -270,11 +271,13 @@ impl FormaPlanner {
             let Some(id) = rows.iter().find(is_target_row).map(|row| &row.id) else { continue };
             let mut blockers = Vec::new();
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
-                let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
+                let Some(row) = self.services.reader.row(referrer).await?.filter(Row::is_live) else {
+                    continue;
+                };
                 if let Some(why) =
                     self.pipeline.locator.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
-                    let stack = self.stacks.name_of_stack(&row.stack).await?;
+                    let stack = name_of_stack(&self.services, &row.stack).await?;
                     blockers.push(if clearance.sees_row(&row).await? {
                         format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
                     } else {
@@ -312,7 +315,7 @@ impl FormaPlanner {
         if let Some(known) = known {
             return Ok(Some(known.key.clone()));
         }
-        let record = StackDoc::load(&*self.reader, stack.as_str()).await?;
+        let record = StackDoc::load(&*self.services.reader, stack.as_str()).await?;
         Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
     }
 }

@@ -5,8 +5,8 @@ use super::drift::drift_error;
 use super::options::PlanOptions;
 use super::shared_targets::shared_targets;
 use super::takeovers::{Confirmation, unconfirmed_deletes};
-use crate::records::stacks::NamedStack;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
+use crate::records::stacks::{NamedStack, stacks_labelled};
 use async_trait::async_trait;
 use formwork_core_model::{Action, Diagnostic, Mode, Plan, RowId, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
@@ -53,9 +53,9 @@ impl FrontEndChecks for CommandChecks<'_> {
         // Only the project and the environment count for a stack outside a merged forma, so any file of that project will do.
         let part = self.options.forma.parts.iter().min_by_key(|part| part.owner.is_some());
         let origin = Origin::of(context.options).of_part(part);
-        let stacks = &self.planner.stacks;
-        let reached = stacks.stacks_labelled(&plan.project, &self.reached_stacks(context)).await?;
-        let changed = stacks.stacks_labelled(&plan.project, &changed_stacks(plan)).await?;
+        let reached =
+            stacks_labelled(&self.planner.services, &plan.project, &self.reached_stacks(context)).await?;
+        let changed = stacks_labelled(&self.planner.services, &plan.project, &changed_stacks(plan)).await?;
         let of_stacks = origin.check_reached(&NamedStack::docs(&reached)).and_then(|mut warnings| {
             // A patch already has these warnings for the stacks that it names.
             warnings.retain(|warning| self.warnings.iter().all(|earlier| earlier.message != warning.message));
@@ -63,9 +63,7 @@ impl FrontEndChecks for CommandChecks<'_> {
             origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
             Ok(warnings)
         });
-        let shared =
-            shared_targets(&*self.planner.reader, &self.planner.catalog, context.clearance, &origin, plan)
-                .await?;
+        let shared = shared_targets(&self.planner.services, context.clearance, &origin, plan).await?;
         // A patch replaces only the objects that it names.
         let reconciled = (self.options.mode == Some(Mode::Reconcile)).then_some(&*self.options.forma);
         let of_deletes = match of_stacks {
@@ -104,9 +102,12 @@ impl FrontEndChecks for CommandChecks<'_> {
         if !self.options.confirms_kept_deletes {
             return Ok(());
         }
-        if let Some(error) =
-            unconfirmed_deletes(context.prepared, &self.marked, &self.planner.catalog, Confirmation::Force)
-        {
+        if let Some(error) = unconfirmed_deletes(
+            context.prepared,
+            &self.marked,
+            &self.planner.services.catalog,
+            Confirmation::Force,
+        ) {
             assessment.refuse(RefusalKind::Rejected, error);
         }
         Ok(())

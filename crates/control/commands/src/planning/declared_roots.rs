@@ -34,7 +34,7 @@ impl FormaPlanner {
             project,
             mode: Mode::Patch,
             on_failure: OnFailure::Continue,
-            catalog: &*self.catalog,
+            catalog: &*self.services.catalog,
         };
         let desired = desired(forma, &request);
         let warnings = Box::pin(StoredVariables::of(&self.pipeline).check_omitted(

@@ -41,7 +41,7 @@ impl FormaPlanner {
             }
         }
         // The remaining targets are loaded too, since the deletions use their configuration.
-        let of_targets = self.reader.rows(&targets).await?;
+        let of_targets = self.services.reader.rows(&targets).await?;
         let mut known = KnownStacks::new();
         if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
             let ownership = Ownership::Full;
@@ -53,7 +53,7 @@ impl FormaPlanner {
         }
         rows.extend(of_targets);
         let desired = Desired { project: project.clone(), stacks, source_map: Arc::default() };
-        let from_rows = request_from_rows(&desired, &rows, &self.catalog, &self.key);
+        let from_rows = request_from_rows(&desired, &rows, &self.services.catalog, &self.services.key);
         let planning = plan_deletion(&PlanRequest { known: &known, going: to_delete, released, ..from_rows });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
         let _stage = Stage::for_desired("prepare", &desired);

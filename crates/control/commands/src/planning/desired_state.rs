@@ -76,7 +76,7 @@ impl FormaPlanner {
         let stage = Stage::for_desired("plan", &input.desired);
         if options.keeps_safeguards {
             let matched = matched_rows(&input.request(self));
-            keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
+            keep_safeguards(&mut input.desired, &input.rows, matched, &self.services.catalog, |_, _| false);
         }
         if has_kept_parts(&input.desired) {
             let matched = matched_rows(&input.request(self));
@@ -122,8 +122,8 @@ impl FormaPlanner {
         let _stage = Stage::for_desired("prepare", &input.desired);
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
-        let marked = takeovers::marked_rows(&*self.reader, &output.plan, &input.rows).await?;
-        takeovers::put_back(&mut output.plan, &input.rows, &self.catalog, &|row| {
+        let marked = takeovers::marked_rows(&*self.services.reader, &output.plan, &input.rows).await?;
+        takeovers::put_back(&mut output.plan, &input.rows, &self.services.catalog, &|row| {
             options.puts_back || marked.contains(row)
         });
         if options.records_files {
@@ -177,7 +177,7 @@ impl FormaPlanner {
         let unrepaired = self.unrepaired_dependents(clearance, &input.rows, &output.plan).await?;
         output.warnings.extend(unrepaired);
         Box::pin(generators::check_readers_follow(self, clearance, input, &output.plan)).await?;
-        generators::check(input, &mut output, &self.catalog)?;
+        generators::check(input, &mut output, &self.services.catalog)?;
         Ok(output)
     }
 
@@ -260,7 +260,7 @@ impl FormaPlanner {
             .collect();
         let labels = StackLabels { declared, referred };
         // A hint only advises, so the plan's error is reported even if the stacks cannot be read.
-        _ = labels.suggest(&self.stacks, principal, &input.desired.project, &mut error.diagnostics).await;
+        _ = labels.suggest(&self.services, principal, &input.desired.project, &mut error.diagnostics).await;
         error
     }
 }

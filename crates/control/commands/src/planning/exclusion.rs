@@ -191,7 +191,7 @@ impl ApplyPlanner {
             let Some((_, _, taker)) = owners.get(&row.id).filter(|owner| excluded.contains(*owner)) else {
                 continue;
             };
-            if self.catalog.abilities_of(&row.type_name).plans {
+            if self.services.catalog.abilities_of(&row.type_name).plans {
                 return Err(ControlError::validation(format!(
                     "Cannot exclude `{taker}`: it declares the name that the object of `{0}` has, and `{0}` declares \
                      another. Exclude both, or take back the edit of `{taker}` for this apply.",

@@ -3,12 +3,12 @@
 //! A row records only that it refers to the group. It is a dependent if one of the outputs that it uses leads to that object.
 
 use super::FormaPlanInput;
-use crate::records::FormaStacks;
-use crate::records::from_rows::{Rows, expression, names};
+use crate::records::from_rows::{Rows, expression, names, properties_of};
 use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
 use formwork_deploy::authorise::each_ref;
 use formwork_planner::{refers_to_replaced, replaced_in_group};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::borrow::Cow;
 
 /// The updates of groups that replace some of their objects.
@@ -56,7 +56,7 @@ impl<'a> InnerReplacements<'a> {
     /// The step that replaces an object which a row uses, if there is one.
     pub(super) async fn affecting(
         &self,
-        stacks: &FormaStacks,
+        services: &Services,
         row: &Row,
     ) -> Result<Option<&'a Step>, ControlError> {
         for update in &self.updates {
@@ -64,7 +64,7 @@ impl<'a> InnerReplacements<'a> {
                 continue;
             }
             let mut known = Rows::from([(&update.row.id, Cow::Borrowed(update.row))]);
-            let declared = expression(&stacks.properties_of(self.project, row, &mut known).await?);
+            let declared = expression(&properties_of(services, self.project, row, &mut known).await?);
             let mut is_affected = false;
             declared.for_each_leaf(&mut |_, leaf| {
                 each_ref(leaf, &mut |reference| {
@@ -82,11 +82,11 @@ impl<'a> InnerReplacements<'a> {
     /// Fails if `--exclude` leaves out a row that uses a replaced object.
     pub(super) async fn check_exclusion(
         &self,
-        stacks: &FormaStacks,
+        services: &Services,
         input: &FormaPlanInput,
     ) -> Result<(), ControlError> {
         for row in input.exclusion.rows() {
-            if let Some(step) = self.affecting(stacks, row).await? {
+            if let Some(step) = self.affecting(services, row).await? {
                 return Err(ControlError::validation(format!(
                     "Cannot exclude `{}`: it depends on an object in `{}`, which the plan replaces. Exclude both, or neither.",
                     row.label, step.label

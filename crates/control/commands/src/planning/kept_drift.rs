@@ -10,6 +10,7 @@ use formwork_core_model::{
     Action, BoundRef, Diagnostic, ErrorCode, InputLeaf, InputPart, Json, Observation, Path, Plan, RefPath,
     Row, RowId, RowRef, Segment, Stored, same,
 };
+use formwork_deploy::assess::overwrite::lost::awaiting_repair;
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::drift::read_marks::is_unwritten;
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
@@ -140,7 +141,7 @@ impl FormaPlanner {
             .await?;
         let before = kept.hidden.len();
         let differences = found.values().collect();
-        let own = self.pipeline.overwrites.awaiting_repair(project, &rows, differences).await?;
+        let own = awaiting_repair(&self.services, project, &rows, differences).await?;
         for (row, drift) in found.into_iter().filter(|(row, _)| !own.contains(row)) {
             let live = match input.observed.get(&row) {
                 Some(Observation::Present { properties, .. }) => Some(properties),

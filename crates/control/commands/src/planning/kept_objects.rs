@@ -12,6 +12,7 @@ use formwork_core_model::{
     Action, Desired, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
     ResourceDesired, Segment, Step, same,
 };
+use formwork_deploy::assess::overwrite::overwrites_in_group;
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::observe::drift::DriftChange;
 use formwork_deploy::prepare::consent::OverwriteConsent;
@@ -64,7 +65,7 @@ impl FormaPlanner {
         let has_edit = step.after.as_ref().and_then(Planned::comparable).is_none_or(|now| !same(&now, &sent));
         // A partial apply stores the edits that it leaves out.
         let may_lack_edit = has_edit || CallView::of(&row.current.as_ref()?.echo).is_partly_applied();
-        let drift = self.pipeline.overwrites.in_group(step, &row, &seen);
+        let drift = overwrites_in_group(&self.services, step, &row, &seen);
         let unforced = drift.iter().filter(|change| !consent.forces_object(&key_of(step), &change.path));
         let drifted: BTreeSet<&str> =
             unforced.filter_map(|change| Some(inner_path(&change.path)?.0)).collect();

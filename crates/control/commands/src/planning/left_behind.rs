@@ -1,8 +1,7 @@
 //! Warnings about resources that a request leaves in the state although its forma does not declare them.
 
-use crate::records::FormaStacks;
 use crate::records::stacks::origin::Origin;
-use crate::records::stacks::stack_labels;
+use crate::records::stacks::{inputs_digest, stack_labels, stacks_named};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, RowId};
@@ -10,9 +9,7 @@ use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The most resources that a warning names.
 const MAX_NAMED: usize = 20;
@@ -27,122 +24,110 @@ pub(crate) struct FormaRun<'a> {
     pub(crate) destroys: bool,
 }
 
-/// Finds the stacks that have resources although a forma declares none in them.
-pub(crate) struct LeftoverFinder {
-    pub(crate) stacks: Arc<FormaStacks>,
-    pub(crate) reader: Arc<dyn Reader>,
+/// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
+/// `all` holds the rows of each stack.
+pub(crate) async fn left_by_destroy(
+    services: &Services,
+    principal: &Principal,
+    run: FormaRun<'_>,
+    all: &[(String, Vec<Row>)],
+    plan: &Plan,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let named = stack_labels(run.forma);
+    let mut warnings = Vec::new();
+    for (label, rows) in all.iter().filter(|(label, _)| named.contains(label)) {
+        let staying = untouched(rows, plan);
+        if staying.is_empty() {
+            continue;
+        }
+        let message = format!(
+            "The stack `{label}` keeps {} that this forma does not declare: {}",
+            resources(staying.len()),
+            names(&staying)
+        );
+        let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
+        let command = destroy_command(label, run.project_id);
+        warnings.push(
+            warning(ErrorCode::BlockedDeletion, run.forma, declared, message)
+                .refined(ErrorCode::ResourcesRemain)
+                .hint(format!("to delete the whole stack, run `{command}`")),
+        );
+    }
+    warnings.extend(undeclared_by_files(services, principal, run, plan).await?);
+    Ok(warnings)
 }
 
-impl LeftoverFinder {
-    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+/// [`undeclared_stacks`] for each file of a forma. A stack that has moved from one of them
+/// to another is not left behind.
+pub(crate) async fn undeclared_by_files(
+    services: &Services,
+    principal: &Principal,
+    run: FormaRun<'_>,
+    plan: &Plan,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let mut declared = stack_labels(run.forma);
+    declared.extend(run.forma.composition().stacks());
+    let files: Vec<_> = run.forma.files().collect();
+    let mut warnings = Vec::new();
+    for forma in &files {
+        let origin = run.origin.of_part(forma.parts.first());
+        let of_file = FormaRun { forma, origin: &origin, ..run };
+        warnings.extend(undeclared_stacks(services, principal, of_file, &declared, plan).await?);
     }
+    Ok(warnings)
+}
 
-    /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
-    /// `all` holds the rows of each stack.
-    pub(crate) async fn left_by_destroy(
-        &self,
-        principal: &Principal,
-        run: FormaRun<'_>,
-        all: &[(String, Vec<Row>)],
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let named = stack_labels(run.forma);
-        let mut warnings = Vec::new();
-        for (label, rows) in all.iter().filter(|(label, _)| named.contains(label)) {
-            let staying = untouched(rows, plan);
-            if staying.is_empty() {
-                continue;
-            }
-            let message = format!(
-                "The stack `{label}` keeps {} that this forma does not declare: {}",
-                resources(staying.len()),
-                names(&staying)
-            );
-            let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
-            let command = destroy_command(label, run.project_id);
-            warnings.push(
-                warning(ErrorCode::BlockedDeletion, run.forma, declared, message)
-                    .refined(ErrorCode::ResourcesRemain)
-                    .hint(format!("to delete the whole stack, run `{command}`")),
-            );
-        }
-        warnings.extend(self.undeclared_by_files(principal, run, plan).await?);
-        Ok(warnings)
+/// A warning for each stack that was last applied from the request's file, and that the file no longer declares.
+///
+/// One file often serves several environments. A stack therefore counts only if it was applied with the same
+/// variables, or if the forma has a new stack and the variables do not explain the difference between the labels.
+async fn undeclared_stacks(
+    services: &Services,
+    principal: &Principal,
+    run: FormaRun<'_>,
+    declared: &BTreeSet<String>,
+    plan: &Plan,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let forma = run.forma;
+    let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
+    let mut named = declared.clone();
+    named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
+    let mut records = run.origin.applied_stacks(&*services.reader, &plan.project).await?;
+    records.retain(|record| !named.contains(&record.doc.label));
+    if records.is_empty() {
+        return Ok(Vec::new());
     }
-
-    /// [`undeclared_stacks`](Self::undeclared_stacks) for each file of a forma. A stack that has moved from one of them
-    /// to another is not left behind.
-    pub(crate) async fn undeclared_by_files(
-        &self,
-        principal: &Principal,
-        run: FormaRun<'_>,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut declared = stack_labels(run.forma);
-        declared.extend(run.forma.composition().stacks());
-        let files: Vec<_> = run.forma.files().collect();
-        let mut warnings = Vec::new();
-        for forma in &files {
-            let origin = run.origin.of_part(forma.parts.first());
-            let of_file = FormaRun { forma, origin: &origin, ..run };
-            warnings.extend(self.undeclared_stacks(principal, of_file, &declared, plan).await?);
+    let labels = forma.stacks.iter().map(|stack| &*stack.label).collect();
+    let existing = stacks_named(services, &plan.project, labels).await?;
+    let is_new = |stack: &&Stack| {
+        existing.iter().all(|record| record.doc.label != *stack.label)
+            && forma.resources.iter().any(|resource| resource.stack == stack.label)
+    };
+    let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
+    let digest = inputs_digest(services, Some(inputs));
+    let mut warnings = Vec::new();
+    for record in &records {
+        let label = record.doc.label.as_str();
+        // A new stack that may be this one under another label.
+        let similar = new.iter().copied().find(|stack| {
+            stack
+                .alias
+                .as_deref()
+                .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
+        });
+        if (similar.is_none() && record.doc.source_inputs != digest)
+            || !authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
+        {
+            continue;
         }
-        Ok(warnings)
+        let rows = services.reader.rows(&record.id).await?;
+        let staying = untouched(&rows, plan);
+        if !staying.is_empty() {
+            let successor = similar.or_else(|| new.first().copied());
+            warnings.push(undeclared_stack(run, label, &staying, successor));
+        }
     }
-
-    /// A warning for each stack that was last applied from the request's file, and that the file no longer declares.
-    ///
-    /// One file often serves several environments. A stack therefore counts only if it was applied with the same
-    /// variables, or if the forma has a new stack and the variables do not explain the difference between the labels.
-    async fn undeclared_stacks(
-        &self,
-        principal: &Principal,
-        run: FormaRun<'_>,
-        declared: &BTreeSet<String>,
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let forma = run.forma;
-        let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
-        let mut named = declared.clone();
-        named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
-        let mut records = run.origin.applied_stacks(&*self.reader, &plan.project).await?;
-        records.retain(|record| !named.contains(&record.doc.label));
-        if records.is_empty() {
-            return Ok(Vec::new());
-        }
-        let labels = forma.stacks.iter().map(|stack| &*stack.label).collect();
-        let existing = self.stacks.stacks_named(&plan.project, labels).await?;
-        let is_new = |stack: &&Stack| {
-            existing.iter().all(|record| record.doc.label != *stack.label)
-                && forma.resources.iter().any(|resource| resource.stack == stack.label)
-        };
-        let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
-        let digest = self.stacks.inputs_digest(Some(inputs));
-        let mut warnings = Vec::new();
-        for record in &records {
-            let label = record.doc.label.as_str();
-            // A new stack that may be this one under another label.
-            let similar = new.iter().copied().find(|stack| {
-                stack
-                    .alias
-                    .as_deref()
-                    .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
-            });
-            if (similar.is_none() && record.doc.source_inputs != digest)
-                || !authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
-            {
-                continue;
-            }
-            let rows = self.reader.rows(&record.id).await?;
-            let staying = untouched(&rows, plan);
-            if !staying.is_empty() {
-                let successor = similar.or_else(|| new.first().copied());
-                warnings.push(undeclared_stack(run, label, &staying, successor));
-            }
-        }
-        Ok(warnings)
-    }
+    Ok(warnings)
 }
 
 /// The warning for a stack that its file has stopped declaring. `successor` is a new stack that may be the same

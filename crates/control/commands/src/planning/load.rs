@@ -96,7 +96,7 @@ impl FormaPlanner {
         known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
         let mut rows = Vec::new();
         for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
-            let more = self.reader.rows(id).await?;
+            let more = self.services.reader.rows(id).await?;
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }

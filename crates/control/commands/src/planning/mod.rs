@@ -33,18 +33,17 @@ pub(crate) mod secret_settings;
 pub(crate) mod selection;
 pub(crate) mod shared_targets;
 mod source_rows;
-mod stored_credentials;
+pub(crate) mod stored_credentials;
 pub(crate) mod stored_variables;
 pub(crate) mod takeovers;
 pub(crate) mod targets;
 pub(crate) mod validate;
 
-use crate::records::FormaStacks;
 use cascade::Cascade;
 use common::request_from_rows;
 use exclusion::Exclusion;
 use formwork_core_model::{
-    Desired, InstanceKey, Observation, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
+    Desired, Observation, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::Consultation;
@@ -53,11 +52,8 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_forma_model::stack_id;
 use formwork_planner::{Imports, KnownStacks, PlanRequest};
-use formwork_services::host::host_access::HostAccess;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
-use generators::{Rotations, TextReader};
+use generators::Rotations;
 use source_rows::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -116,7 +112,7 @@ impl FormaPlanInput {
             observations: &self.observed,
             imports: &self.imports,
             watched: &self.watched,
-            ..request_from_rows(&self.desired, &self.rows, &planner.catalog, &planner.key)
+            ..request_from_rows(&self.desired, &self.rows, &planner.services.catalog, &planner.services.key)
         }
     }
 }
@@ -145,25 +141,12 @@ pub fn referred(desired: &Desired) -> KnownStacks {
 
 /// Loads and plans a desired state with its cascades. Every command on the stacks of formae calls it.
 pub struct FormaPlanner {
-    pub(crate) stacks: Arc<FormaStacks>,
-    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) services: Arc<Services>,
     pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) texts: TextReader,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
-    pub(crate) host: Option<Arc<HostAccess>>,
 }
 
 impl FormaPlanner {
-    pub fn new(services: &Services, stacks: &Arc<FormaStacks>, pipeline: &Arc<Pipeline>) -> Self {
-        Self {
-            stacks: stacks.clone(),
-            reader: services.reader.clone(),
-            pipeline: pipeline.clone(),
-            texts: TextReader::new(services, stacks),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-            host: services.host.clone(),
-        }
+    pub fn new(services: &Arc<Services>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { services: services.clone(), pipeline: pipeline.clone() }
     }
 }

@@ -11,13 +11,12 @@ use formwork_core_model::{
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_services::error::ControlError;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{Reader, UseFilter};
+use formwork_services::services::Services;
+use formwork_store_core::UseFilter;
 
 /// A finding for each target that a plan changes although another environment has resources there.
 pub(crate) async fn shared_targets(
-    reader: &dyn Reader,
-    catalog: &TypeCatalog,
+    services: &Services,
     clearance: &Clearance,
     origin: &Origin,
     plan: &Plan,
@@ -28,16 +27,16 @@ pub(crate) async fn shared_targets(
         return Ok(Vec::new());
     }
     let targets = changed.iter().map(|step| step.label.as_str().into()).collect();
-    let uses = reader.target_uses(&plan.project, UseFilter::Targets(targets)).await?;
-    let records = records_among(reader, &uses).await?.into_iter().map(StackRecord::decode);
+    let uses = services.reader.target_uses(&plan.project, UseFilter::Targets(targets)).await?;
+    let records = records_among(&*services.reader, &uses).await?.into_iter().map(StackRecord::decode);
     let mut stacks = records.collect::<Result<Vec<_>, _>>()?;
     stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
     // A message names a stack that the caller may see, if there is one.
     stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));
-    let has_object = |row: &Row| catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
+    let has_object = |row: &Row| services.catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
     let mut found = Vec::new();
     for stack in &stacks {
-        let rows = reader.rows(&stack.id).await?;
+        let rows = services.reader.rows(&stack.id).await?;
         // Report each target once, with the first stack that uses it.
         changed.retain(|step| {
             let is_there = |row: &&Row| row.is_at(step.label.as_str());

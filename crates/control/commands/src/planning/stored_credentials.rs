@@ -3,7 +3,6 @@
 //! A target keeps the secrets that it leaves out, unless it gets another address or another kind of login. It is then
 //! taken as it is written.
 
-use crate::planning::targets::TargetComparer;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Catalog as _, Expr, ExprLeaf, Json, Path, ProjectId, Row, Stored, StoredLeaf};
 use formwork_deploy::approval::Requirements;
@@ -11,65 +10,63 @@ use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::BTreeSet;
 
-impl TargetComparer {
-    /// The forma with placeholders for the secrets that it leaves out; `None` if there are none. `targets` has the
-    /// stored ones.
-    pub(crate) async fn with_stored_credentials(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        forma: &Forma,
-        targets: &[Row],
-    ) -> Result<Option<Forma>, ControlError> {
-        let mut completed = Vec::new();
-        for (index, target) in forma.targets.iter().enumerate() {
-            let row = targets.iter().find(|row| row.label.as_str() == target.label.as_str());
-            let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            let stored = TargetView::of(&object.sent).config().unwrap_or_default();
-            let Some(config) = with_placeholders(&target.config, &stored) else { continue };
-            let view = TargetView::of(&object.sent);
-            let namespace = view.namespace().unwrap_or_default();
-            let changed = changed_keys(&config, &stored, &self.key);
-            let is_adjustment = |key: &String| {
-                self.catalog.config_may_change(namespace, key) && is_simple_setting(&config, &stored, key)
-            };
-            if changed.iter().all(is_adjustment) && !hides_known_setting(&config, &stored) {
-                completed.push((index, config, !changed.is_empty()));
-            }
+/// The forma with placeholders for the secrets that it leaves out; `None` if there are none. `targets` has the
+/// stored ones.
+pub(crate) async fn with_stored_credentials(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    forma: &Forma,
+    targets: &[Row],
+) -> Result<Option<Forma>, ControlError> {
+    let mut completed = Vec::new();
+    for (index, target) in forma.targets.iter().enumerate() {
+        let row = targets.iter().find(|row| row.label.as_str() == target.label.as_str());
+        let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
+        let stored = TargetView::of(&object.sent).config().unwrap_or_default();
+        let Some(config) = with_placeholders(&target.config, &stored) else { continue };
+        let view = TargetView::of(&object.sent);
+        let namespace = view.namespace().unwrap_or_default();
+        let changed = changed_keys(&config, &stored, &services.key);
+        let is_adjustment = |key: &String| {
+            services.catalog.config_may_change(namespace, key) && is_simple_setting(&config, &stored, key)
+        };
+        if changed.iter().all(is_adjustment) && !hides_known_setting(&config, &stored) {
+            completed.push((index, config, !changed.is_empty()));
         }
-        if completed.is_empty() {
-            return Ok(None);
-        }
-        let guarded = self.targets_of_guarded_stacks(project).await?;
-        let mut forma = forma.clone();
-        for (index, config, is_changed) in completed {
-            let target = &mut forma.targets[index];
-            if guarded.contains(target.label.as_str()) {
-                target.config = config;
-                // A setting such as a proxy could give the secrets away before anybody has approved it.
-                if is_changed && !clearance.would_allow(Effect::MoveSecrets(target.label.to_string())).await?
-                {
-                    clearance.forgo_connecting();
-                }
-            }
-        }
-        Ok(Some(forma))
     }
+    if completed.is_empty() {
+        return Ok(None);
+    }
+    let guarded = targets_of_guarded_stacks(services, project).await?;
+    let mut forma = forma.clone();
+    for (index, config, is_changed) in completed {
+        let target = &mut forma.targets[index];
+        if guarded.contains(target.label.as_str()) {
+            target.config = config;
+            // A setting such as a proxy could give the secrets away before anybody has approved it.
+            if is_changed && !clearance.would_allow(Effect::MoveSecrets(target.label.to_string())).await? {
+                clearance.forgo_connecting();
+            }
+        }
+    }
+    Ok(Some(forma))
+}
 
-    pub(crate) async fn targets_of_guarded_stacks(
-        &self,
-        project: &ProjectId,
-    ) -> Result<BTreeSet<String>, ControlError> {
-        let required = Requirements::load(&*self.reader, project).await?;
-        let mut labels = BTreeSet::new();
-        for name in required.stacks.keys() {
-            let rows = self.reader.rows(&stack_id(project, name)).await?;
-            labels.extend(rows.iter().filter_map(|row| Some(row.target()?.to_string())));
-        }
-        Ok(labels)
+pub(crate) async fn targets_of_guarded_stacks(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<BTreeSet<String>, ControlError> {
+    let required = Requirements::load(&*services.reader, project).await?;
+    let mut labels = BTreeSet::new();
+    for name in required.stacks.keys() {
+        let rows = services.reader.rows(&stack_id(project, name)).await?;
+        labels.extend(rows.iter().filter_map(|row| Some(row.target()?.to_string())));
     }
+    Ok(labels)
 }
 
 /// An object with a placeholder for each stored secret that it lacks; `None` if it lacks none.

@@ -1,133 +1,117 @@
 //! Finds the shared targets that a forma replaces.
 
+use super::stored_credentials::targets_of_guarded_stacks;
 use crate::records::stacks::origin::Origin;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, InstanceKey, Path, Plan, Row, RowId,
-    TARGET_STACK, is_target_stack,
+    Action, Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Path, Plan, Row, RowId, TARGET_STACK,
+    is_target_stack,
 };
 use formwork_deploy::shared::targets::adjustment::only_renames_checkout;
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, Target};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The targets to replace, by label, each with the properties that force the replacement.
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
-/// Compares the targets that a forma declares with the stored ones.
-pub(crate) struct TargetComparer {
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
+/// The declared targets that must be replaced, because a create-only key of their configuration changes.
+///
+/// # Errors
+/// One for each target whose namespace would change, which would orphan its resources.
+pub(crate) fn target_replacements(
+    services: &Services,
+    forma: &Forma,
+    rows: &[Row],
+) -> Result<TargetReplacements, ControlError> {
+    let mut found = Diagnostics::default();
+    let mut replacements = TargetReplacements::new();
+    for target in &forma.targets {
+        let row = rows.iter().find(|row| row.label.as_str() == target.label.as_str());
+        let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
+        let stored = TargetView::of(&object.sent);
+        if let Some(before) = stored.namespace()
+            && before != &*target.namespace
+        {
+            found.push(another_namespace(forma, target, before));
+        }
+        let before = stored.config().unwrap_or_default();
+        let mut fixed = changed_keys(&target.config, &before, &services.key);
+        fixed.retain(|key| !may_change(services, target, key));
+        if !fixed.is_empty() {
+            let paths = fixed.into_iter().map(|key| config_path().key(key)).collect();
+            replacements.insert(target.label.to_string(), paths);
+        }
+    }
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(replacements) }
 }
 
-impl TargetComparer {
-    pub(crate) fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone(), catalog: services.catalog.clone(), key: services.key.clone() }
-    }
-
-    /// The declared targets that must be replaced, because a create-only key of their configuration changes.
-    ///
-    /// # Errors
-    /// One for each target whose namespace would change, which would orphan its resources.
-    pub(crate) fn replacements(
-        &self,
-        forma: &Forma,
-        rows: &[Row],
-    ) -> Result<TargetReplacements, ControlError> {
-        let mut found = Diagnostics::default();
-        let mut replacements = TargetReplacements::new();
-        for target in &forma.targets {
-            let row = rows.iter().find(|row| row.label.as_str() == target.label.as_str());
-            let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            let stored = TargetView::of(&object.sent);
-            if let Some(before) = stored.namespace()
-                && before != &*target.namespace
-            {
-                found.push(another_namespace(forma, target, before));
-            }
-            let before = stored.config().unwrap_or_default();
-            let mut fixed = changed_keys(&target.config, &before, &self.key);
-            fixed.retain(|key| !self.may_change(target, key));
-            if !fixed.is_empty() {
-                let paths = fixed.into_iter().map(|key| config_path().key(key)).collect();
-                replacements.insert(target.label.to_string(), paths);
-            }
-        }
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(replacements) }
-    }
-
-    /// Warnings for a destroy whose forma points a target at a different location than its resources are in, as happens
-    /// in a copy of a project. The destroy uses the stored configuration.
-    ///
-    /// # Errors
-    /// The same findings, for a project with an id that does not take over.
-    pub(crate) fn check_destroyed_targets(
-        &self,
-        forma: &Forma,
-        origin: &Origin,
-        all: &[(String, Vec<Row>)],
-        destroyed: &BTreeSet<RowId>,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let Some((_, targets)) = all.iter().find(|(label, _)| label == TARGET_STACK) else {
-            return Ok(Vec::new());
+/// Warnings for a destroy whose forma points a target at a different location than its resources are in, as happens
+/// in a copy of a project. The destroy uses the stored configuration.
+///
+/// # Errors
+/// The same findings, for a project with an id that does not take over.
+pub(crate) fn check_destroyed_targets(
+    services: &Services,
+    forma: &Forma,
+    origin: &Origin,
+    all: &[(String, Vec<Row>)],
+    destroyed: &BTreeSet<RowId>,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let Some((_, targets)) = all.iter().find(|(label, _)| label == TARGET_STACK) else {
+        return Ok(Vec::new());
+    };
+    let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| destroyed.contains(&row.id));
+    let used: BTreeSet<&str> = rows.filter_map(|row| Some(row.target()?.as_str())).collect();
+    let moved = target_replacements(services, forma, targets).unwrap_or_default();
+    let severity = if origin.is_restricted() { Diagnostic::error } else { Diagnostic::warning };
+    let mut found = Diagnostics::default();
+    for target in forma.targets.iter().filter(|target| used.contains(target.label.as_str())) {
+        let Some(key) = moved.get(target.label.as_str()).and_then(|paths| paths.first()) else {
+            continue;
         };
-        let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| destroyed.contains(&row.id));
-        let used: BTreeSet<&str> = rows.filter_map(|row| Some(row.target()?.as_str())).collect();
-        let moved = self.replacements(forma, targets).unwrap_or_default();
-        let severity = if origin.is_restricted() { Diagnostic::error } else { Diagnostic::warning };
-        let mut found = Diagnostics::default();
-        for target in forma.targets.iter().filter(|target| used.contains(target.label.as_str())) {
-            let Some(key) = moved.get(target.label.as_str()).and_then(|paths| paths.first()) else {
-                continue;
-            };
-            let message = format!(
-                "The resources of target `{}` were created with another `{key}` than this forma has, and would be \
-                 deleted there",
-                target.label
-            );
-            let mut diagnostic = severity(ErrorCode::ImmutableProperty, target.path.clone(), message)
-                .refined(ErrorCode::TargetMismatch);
-            if origin.is_restricted() {
-                diagnostic =
-                    diagnostic.hint("destroy with the values that were applied, or pass `--take-over`");
-            }
-            found.push(diagnostic.at(forma.source_map.place(&target.path)));
+        let message = format!(
+            "The resources of target `{}` were created with another `{key}` than this forma has, and would be \
+             deleted there",
+            target.label
+        );
+        let mut diagnostic = severity(ErrorCode::ImmutableProperty, target.path.clone(), message)
+            .refined(ErrorCode::TargetMismatch);
+        if origin.is_restricted() {
+            diagnostic = diagnostic.hint("destroy with the values that were applied, or pass `--take-over`");
         }
-        if found.has_errors() {
-            let error = ControlError::validation("The forma's target is not the one that was applied.");
-            return Err(error.with_diagnostics(found.errors().cloned()));
-        }
-        Ok(found.warnings().cloned().collect())
+        found.push(diagnostic.at(forma.source_map.place(&target.path)));
     }
-
-    /// Whether a plan would ask for an approval only to take a checkout's path out of a root's target. That can wait for the
-    /// next change.
-    pub(crate) async fn can_wait(&self, plan: &Plan, rows: &[Row]) -> Result<bool, ControlError> {
-        let mut renamed = Vec::new();
-        for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
-            let row = rows.iter().find(|row| step.row.existing() == Some(&row.id));
-            if !row.is_some_and(|row| only_renames_checkout(step, row)) {
-                return Ok(false);
-            }
-            renamed.push(step.label.as_str());
-        }
-        let guarded = self.targets_of_guarded_stacks(&plan.project).await?;
-        Ok(renamed.iter().any(|label| guarded.contains(*label)))
+    if found.has_errors() {
+        let error = ControlError::validation("The forma's target is not the one that was applied.");
+        return Err(error.with_diagnostics(found.errors().cloned()));
     }
+    Ok(found.warnings().cloned().collect())
+}
 
-    /// Whether a configuration key can change without replacing the target. If the target has no schema hints, the
-    /// plugin of its namespace decides.
-    fn may_change(&self, target: &Target, key: &str) -> bool {
-        match &target.config_schema {
-            Some(schema) => schema.hints.get(key).is_some_and(|hint| !hint.create_only),
-            None => self.catalog.config_may_change(&target.namespace, key),
+/// Whether a plan would ask for an approval only to take a checkout's path out of a root's target. That can wait for the
+/// next change.
+pub(crate) async fn can_wait(services: &Services, plan: &Plan, rows: &[Row]) -> Result<bool, ControlError> {
+    let mut renamed = Vec::new();
+    for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
+        let row = rows.iter().find(|row| step.row.existing() == Some(&row.id));
+        if !row.is_some_and(|row| only_renames_checkout(step, row)) {
+            return Ok(false);
         }
+        renamed.push(step.label.as_str());
+    }
+    let guarded = targets_of_guarded_stacks(services, &plan.project).await?;
+    Ok(renamed.iter().any(|label| guarded.contains(*label)))
+}
+
+/// Whether a configuration key can change without replacing the target. If the target has no schema hints, the
+/// plugin of its namespace decides.
+fn may_change(services: &Services, target: &Target, key: &str) -> bool {
+    match &target.config_schema {
+        Some(schema) => schema.hints.get(key).is_some_and(|hint| !hint.create_only),
+        None => services.catalog.config_may_change(&target.namespace, key),
     }
 }
 

@@ -6,62 +6,47 @@ use formwork_core_model::{
     Catalog, CheckContext, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, LookupRule,
     ResourceDesired, Row, TypeRules, is_target_stack,
 };
-use formwork_forma_model::{Forma, Schemas};
+use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::target_config::{TargetConfig, misconfigured};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-/// Checks a forma against schemas. It reads no state and no object.
-pub(crate) struct FormaValidator {
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(super) schemas: Option<Arc<dyn Schemas>>,
-}
-
-impl FormaValidator {
-    pub(crate) fn new(services: &Services) -> Self {
-        Self { catalog: services.catalog.clone(), schemas: services.schemas.clone() }
-    }
-
-    /// Checks that a forma's targets match their plugins' schemas, that its resources follow the rules of their types,
-    /// and that no two declare the same object. `targets` are the rows of the project's targets.
-    ///
-    /// # Errors
-    /// Every problem, with its source location.
-    pub(crate) fn check_valid(
-        &self,
-        forma: &Forma,
-        desired: &Desired,
-        targets: &[Row],
-    ) -> Result<(), ControlError> {
-        let mut found = Diagnostics::default();
-        for target in &forma.targets {
-            let shapes = self.catalog.configs(&target.namespace);
-            let label = target.label.as_str();
-            let namespace = &*target.namespace;
-            let declared =
-                TargetConfig { label, namespace, config: &target.config, path: target.path.key("Config") };
-            for problem in misconfigured(&declared, &shapes) {
-                let place = forma.source_map.place(&problem.path);
-                found.push(problem.at(place));
-            }
+/// Checks that a forma's targets match their plugins' schemas, that its resources follow the rules of their types,
+/// and that no two declare the same object. `targets` are the rows of the project's targets.
+///
+/// # Errors
+/// Every problem, with its source location.
+pub(crate) fn check_valid(
+    services: &Services,
+    forma: &Forma,
+    desired: &Desired,
+    targets: &[Row],
+) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    for target in &forma.targets {
+        let shapes = services.catalog.configs(&target.namespace);
+        let label = target.label.as_str();
+        let namespace = &*target.namespace;
+        let declared =
+            TargetConfig { label, namespace, config: &target.config, path: target.path.key("Config") };
+        for problem in misconfigured(&declared, &shapes) {
+            let place = forma.source_map.place(&problem.path);
+            found.push(problem.at(place));
         }
-        let mut resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if let Some(call) = resources.find(|resource| is_module_call(&resource.type_name))
-            && self.catalog.get(&call.type_name).is_none()
-        {
-            found.push(no_terraform(call).at(forma.source_map.place(&call.path)));
-        }
-        let problems = rule_violations(desired, &namespaces(forma, targets), &*self.catalog);
-        found
-            .extend(problems.iter().map(|problem| problem.clone().at(forma.source_map.place(&problem.path))));
-        // Report the values that are a secret's mask instead of the secret.
-        found.extend(forma.masks());
-        found.extend(declared_twice(desired, &*self.catalog));
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
+    let mut resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    if let Some(call) = resources.find(|resource| is_module_call(&resource.type_name))
+        && services.catalog.get(&call.type_name).is_none()
+    {
+        found.push(no_terraform(call).at(forma.source_map.place(&call.path)));
+    }
+    let problems = rule_violations(desired, &namespaces(forma, targets), &*services.catalog);
+    found.extend(problems.iter().map(|problem| problem.clone().at(forma.source_map.place(&problem.path))));
+    // Report the values that are a secret's mask instead of the secret.
+    found.extend(forma.masks());
+    found.extend(declared_twice(desired, &*services.catalog));
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
 /// The error for a root or a module call where the plugin that runs them is not loaded.

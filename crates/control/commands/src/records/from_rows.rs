@@ -5,7 +5,7 @@
 //!
 //! A rebuilt declaration *follows* its row. `known` is a cache of the rows that were read for it.
 
-use super::FormaStacks;
+use super::stacks::name_of_stack;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, Subject, TargetRev, Visibility,
@@ -14,6 +14,7 @@ use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -26,167 +27,160 @@ pub fn by_id(rows: &[Row]) -> Rows<'_> {
     rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect()
 }
 
-impl FormaStacks {
-    /// Rebuilds the declaration of each row that has an object.
-    pub async fn rebuild_declarations(
-        &self,
-        project: &ProjectId,
-        rows: &[Row],
-    ) -> Result<Vec<ResourceDesired>, ControlError> {
-        let mut known = by_id(rows);
-        let mut all = Vec::new();
-        for row in rows {
-            all.extend(self.rebuild_declaration(project, row, &mut known).await?);
-        }
-        Ok(all)
+/// Rebuilds the declaration of each row that has an object.
+pub async fn rebuild_declarations(
+    services: &Services,
+    project: &ProjectId,
+    rows: &[Row],
+) -> Result<Vec<ResourceDesired>, ControlError> {
+    let mut known = by_id(rows);
+    let mut all = Vec::new();
+    for row in rows {
+        all.extend(rebuild_declaration(services, project, row, &mut known).await?);
     }
+    Ok(all)
+}
 
-    /// Rebuilds a row's declaration; `None` if it has no object.
-    pub(crate) async fn rebuild_declaration<'r>(
-        &self,
-        project: &ProjectId,
-        row: &'r Row,
-        known: &mut Rows<'r>,
-    ) -> Result<Option<ResourceDesired>, ControlError> {
-        let Some(object) = &row.current else { return Ok(None) };
-        let has_target = object.target != TargetRev::default();
-        let path = Subject::rebuilt_path(&row.id);
-        let lifecycle = self.lifecycle_of(project, row, known).await?;
-        let metadata = row.declared_metadata().with_lifecycle(lifecycle);
-        Ok(Some(ResourceDesired {
-            label: row.label.clone(),
-            alias: None,
-            type_name: object.type_name.clone(),
-            target: has_target.then(|| object.target.name.clone()),
-            properties: expression(&self.properties_of(project, row, known).await?),
-            import: None,
-            depends_on: Vec::new(),
-            deletion_policy: object.deletion_policy,
-            metadata,
-            properties_path: path.key("properties"),
-            path,
-            handling: PlanOverrides { follows: Some(row.id.clone()), ..PlanOverrides::default() },
-        }))
+/// Rebuilds a row's declaration; `None` if it has no object.
+pub(crate) async fn rebuild_declaration<'r>(
+    services: &Services,
+    project: &ProjectId,
+    row: &'r Row,
+    known: &mut Rows<'r>,
+) -> Result<Option<ResourceDesired>, ControlError> {
+    let Some(object) = &row.current else { return Ok(None) };
+    let has_target = object.target != TargetRev::default();
+    let path = Subject::rebuilt_path(&row.id);
+    let lifecycle = lifecycle_of(services, project, row, known).await?;
+    let metadata = row.declared_metadata().with_lifecycle(lifecycle);
+    Ok(Some(ResourceDesired {
+        label: row.label.clone(),
+        alias: None,
+        type_name: object.type_name.clone(),
+        target: has_target.then(|| object.target.name.clone()),
+        properties: expression(&properties_of(services, project, row, known).await?),
+        import: None,
+        depends_on: Vec::new(),
+        deletion_policy: object.deletion_policy,
+        metadata,
+        properties_path: path.key("properties"),
+        path,
+        handling: PlanOverrides { follows: Some(row.id.clone()), ..PlanOverrides::default() },
+    }))
+}
+
+/// A row's options, with the current labels and stacks of its dependencies.
+pub async fn lifecycle_of<'r>(
+    services: &Services,
+    project: &ProjectId,
+    row: &'r Row,
+    known: &mut Rows<'r>,
+) -> Result<Lifecycle, ControlError> {
+    let mut lifecycle = row.declared_metadata().lifecycle().clone();
+    if lifecycle.depends_on.is_empty() {
+        return Ok(lifecycle);
     }
-
-    /// A row's options, with the current labels and stacks of its dependencies.
-    pub async fn lifecycle_of<'r>(
-        &self,
-        project: &ProjectId,
-        row: &'r Row,
-        known: &mut Rows<'r>,
-    ) -> Result<Lifecycle, ControlError> {
-        let mut lifecycle = row.declared_metadata().lifecycle().clone();
-        if lifecycle.depends_on.is_empty() {
-            return Ok(lifecycle);
-        }
-        let mut references = Vec::new();
-        self.properties_of(project, row, known).await?.for_each_leaf(&mut |_, leaf| {
-            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-        });
-        let mut referred: Vec<&Row> =
-            row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
-        // A dependency may have been removed from the state.
-        referred.retain(|referred| referred.is_live());
-        let dependencies = std::mem::take(&mut lifecycle.depends_on).into_iter().map(Ref::to);
-        let (current, outdated): (Vec<Ref>, Vec<Ref>) =
-            dependencies.partition(|reference| is_current(reference, &referred));
-        // An outdated name means a row of its type that nothing else accounts for.
-        for row in referred {
-            let is_alike = |reference: &Ref| matches!(&reference.to, RefTarget::Resource { type_name: Some(name), .. } if *name == row.type_name);
-            if outdated.iter().any(is_alike)
-                && !references.iter().chain(&current).any(|reference| names(reference, row))
-            {
-                lifecycle.depends_on.push(RefTarget::Resource {
-                    stack: Some(StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?)),
-                    type_name: Some(row.type_name.clone()),
-                    label: row.label.clone(),
-                });
-            }
-        }
-        lifecycle.depends_on.extend(current.into_iter().map(|reference| reference.to));
-        Ok(lifecycle)
-    }
-
-    /// The rows that a row names only in its `dependsOn`. It takes no value from them, so it can outlive them.
-    pub(crate) async fn ordering_references(
-        &self,
-        project: &ProjectId,
-        row: &Row,
-    ) -> Result<BTreeSet<RowId>, ControlError> {
-        if row.declared_metadata().lifecycle().depends_on.is_empty() {
-            return Ok(BTreeSet::new());
-        }
-        let mut known = Rows::new();
-        let dependencies = self.lifecycle_of(project, row, &mut known).await?.depends_on;
-        let dependencies: Vec<Ref> = dependencies.into_iter().map(Ref::to).collect();
-        let mut references = Vec::new();
-        self.properties_of(project, row, &mut known).await?.for_each_leaf(&mut |_, leaf| {
-            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-        });
-        let only_orders = |referred: &Row| {
-            let is_named = |reference: &Ref| names(reference, referred);
-            dependencies.iter().any(is_named) && !references.iter().any(is_named)
-        };
-        Ok(known
-            .values()
-            .filter(|referred| only_orders(referred))
-            .map(|referred| referred.id.clone())
-            .collect())
-    }
-
-    /// A row's properties as they were declared, with references updated to the current labels and stacks.
-    pub async fn properties_of<'r>(
-        &self,
-        project: &ProjectId,
-        row: &'r Row,
-        known: &mut Rows<'r>,
-    ) -> Result<Observed, ControlError> {
-        let Some(object) = &row.current else { return Ok(Observed::default()) };
-        for id in &row.references {
-            if !known.contains_key(id) {
-                known.extend(self.reader.row(id).await?.map(|found| (id, Cow::Owned(found))));
-            }
-        }
-        let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
-        let declared = Annotations::of_row(row).restored(&object.sent, project);
-        let mut references = Vec::new();
-        declared.for_each_leaf(&mut |_, leaf| {
-            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-        });
-        let bound = |reference: &Ref| {
-            let id = row.referent(&reference.to)?;
-            referred.iter().position(|other| other.id == *id)
-        };
-        let is_right = |reference: &Ref| match bound(reference) {
-            Some(at) => names(reference, referred[at]),
-            None => is_current(reference, &referred),
-        };
-        if references.iter().all(is_right) {
-            return Ok(declared);
-        }
-        let mut all = Vec::new();
-        for other in &referred {
-            all.push((StackKey::new(project.clone(), self.name_of_stack(&other.stack).await?), *other));
-        }
-        // A row that a reference still names has not moved, so it is not a candidate for an outdated one.
-        let mut unnamed = all.clone();
-        unnamed.retain(|(_, other)| !references.iter().any(|reference| names(reference, other)));
-        let Ok(current) = declared.try_map(&mut |_, leaf| {
-            let mut leaf = leaf.clone();
-            // The names in a text are recorded again without a write, so they may be newer than the referents.
-            let is_text = !matches!(leaf, ObservedLeaf::Reference { .. });
-            each_reference(&mut leaf, |reference, gave| {
-                match (bound(reference), is_current(reference, &referred)) {
-                    (Some(at), is_named) if !(is_text && is_named) => point_at(reference, &all[at]),
-                    (None, false) => relabel(reference, gave, &unnamed),
-                    _ => {}
-                }
+    let mut references = Vec::new();
+    properties_of(services, project, row, known).await?.for_each_leaf(&mut |_, leaf| {
+        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+    });
+    let mut referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+    // A dependency may have been removed from the state.
+    referred.retain(|referred| referred.is_live());
+    let dependencies = std::mem::take(&mut lifecycle.depends_on).into_iter().map(Ref::to);
+    let (current, outdated): (Vec<Ref>, Vec<Ref>) =
+        dependencies.partition(|reference| is_current(reference, &referred));
+    // An outdated name means a row of its type that nothing else accounts for.
+    for row in referred {
+        let is_alike = |reference: &Ref| matches!(&reference.to, RefTarget::Resource { type_name: Some(name), .. } if *name == row.type_name);
+        if outdated.iter().any(is_alike)
+            && !references.iter().chain(&current).any(|reference| names(reference, row))
+        {
+            lifecycle.depends_on.push(RefTarget::Resource {
+                stack: Some(StackKey::new(project.clone(), name_of_stack(services, &row.stack).await?)),
+                type_name: Some(row.type_name.clone()),
+                label: row.label.clone(),
             });
-            Ok::<_, Infallible>(Some(Observed::Leaf(leaf)))
-        });
-        Ok(current.unwrap_or_default())
+        }
     }
+    lifecycle.depends_on.extend(current.into_iter().map(|reference| reference.to));
+    Ok(lifecycle)
+}
+
+/// The rows that a row names only in its `dependsOn`. It takes no value from them, so it can outlive them.
+pub(crate) async fn ordering_references(
+    services: &Services,
+    project: &ProjectId,
+    row: &Row,
+) -> Result<BTreeSet<RowId>, ControlError> {
+    if row.declared_metadata().lifecycle().depends_on.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let mut known = Rows::new();
+    let dependencies = lifecycle_of(services, project, row, &mut known).await?.depends_on;
+    let dependencies: Vec<Ref> = dependencies.into_iter().map(Ref::to).collect();
+    let mut references = Vec::new();
+    properties_of(services, project, row, &mut known).await?.for_each_leaf(&mut |_, leaf| {
+        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+    });
+    let only_orders = |referred: &Row| {
+        let is_named = |reference: &Ref| names(reference, referred);
+        dependencies.iter().any(is_named) && !references.iter().any(is_named)
+    };
+    Ok(known.values().filter(|referred| only_orders(referred)).map(|referred| referred.id.clone()).collect())
+}
+
+/// A row's properties as they were declared, with references updated to the current labels and stacks.
+pub async fn properties_of<'r>(
+    services: &Services,
+    project: &ProjectId,
+    row: &'r Row,
+    known: &mut Rows<'r>,
+) -> Result<Observed, ControlError> {
+    let Some(object) = &row.current else { return Ok(Observed::default()) };
+    for id in &row.references {
+        if !known.contains_key(id) {
+            known.extend(services.reader.row(id).await?.map(|found| (id, Cow::Owned(found))));
+        }
+    }
+    let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+    let declared = Annotations::of_row(row).restored(&object.sent, project);
+    let mut references = Vec::new();
+    declared.for_each_leaf(&mut |_, leaf| {
+        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+    });
+    let bound = |reference: &Ref| {
+        let id = row.referent(&reference.to)?;
+        referred.iter().position(|other| other.id == *id)
+    };
+    let is_right = |reference: &Ref| match bound(reference) {
+        Some(at) => names(reference, referred[at]),
+        None => is_current(reference, &referred),
+    };
+    if references.iter().all(is_right) {
+        return Ok(declared);
+    }
+    let mut all = Vec::new();
+    for other in &referred {
+        all.push((StackKey::new(project.clone(), name_of_stack(services, &other.stack).await?), *other));
+    }
+    // A row that a reference still names has not moved, so it is not a candidate for an outdated one.
+    let mut unnamed = all.clone();
+    unnamed.retain(|(_, other)| !references.iter().any(|reference| names(reference, other)));
+    let Ok(current) = declared.try_map(&mut |_, leaf| {
+        let mut leaf = leaf.clone();
+        // The names in a text are recorded again without a write, so they may be newer than the referents.
+        let is_text = !matches!(leaf, ObservedLeaf::Reference { .. });
+        each_reference(&mut leaf, |reference, gave| {
+            match (bound(reference), is_current(reference, &referred)) {
+                (Some(at), is_named) if !(is_text && is_named) => point_at(reference, &all[at]),
+                (None, false) => relabel(reference, gave, &unnamed),
+                _ => {}
+            }
+        });
+        Ok::<_, Infallible>(Some(Observed::Leaf(leaf)))
+    });
+    Ok(current.unwrap_or_default())
 }
 
 /// Converts a stored value back to a declaration. A secret keeps its previous value; that the plaintext is

@@ -1,6 +1,5 @@
 //! The lookups that a stack keeps from the forma that it was applied from.
 
-use super::FormaStacks;
 use super::stacks::dependents::looking_up;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
@@ -8,6 +7,7 @@ use formwork_core_model::{Json, ProjectId};
 use formwork_deploy::authorise::Clearance;
 use formwork_forma_model::{Forma, Lookup};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 
 /// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.
 const MAX_KEPT_BYTES: usize = 256 << 10;
@@ -27,47 +27,45 @@ pub(crate) fn kept(forma: &Forma, stack: &str) -> Vec<Lookup> {
     kept
 }
 
-impl FormaStacks {
-    /// The records of a lookup in the stacks on which the caller has an action.
-    async fn records_of(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        asked: &Lookup,
-        action: &str,
-    ) -> Result<Vec<(String, Lookup)>, ControlError> {
-        let mut found = Vec::new();
-        for stack in looking_up(&*self.reader, project, &asked.name).await? {
-            let label = stack.doc.label;
-            if authorise::may(clearance, &stack_request(action, project, &label)) {
-                let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
-                found.extend(same.map(|lookup| (label.clone(), lookup)));
-            }
+/// The records of a lookup in the stacks on which the caller has an action.
+async fn records_of(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    asked: &Lookup,
+    action: &str,
+) -> Result<Vec<(String, Lookup)>, ControlError> {
+    let mut found = Vec::new();
+    for stack in looking_up(&*services.reader, project, &asked.name).await? {
+        let label = stack.doc.label;
+        if authorise::may(clearance, &stack_request(action, project, &label)) {
+            let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
+            found.extend(same.map(|lookup| (label.clone(), lookup)));
         }
-        Ok(found)
     }
+    Ok(found)
+}
 
-    /// Whether a stack that the caller may plan was applied with this lookup.
-    pub(crate) async fn was_applied(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        asked: &Lookup,
-    ) -> Result<bool, ControlError> {
-        Ok(!self.records_of(clearance, project, asked, PLAN).await?.is_empty())
-    }
+/// Whether a stack that the caller may plan was applied with this lookup.
+pub(crate) async fn was_applied(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    asked: &Lookup,
+) -> Result<bool, ControlError> {
+    Ok(!records_of(services, clearance, project, asked, PLAN).await?.is_empty())
+}
 
-    /// The answers to a lookup that the stacks which the caller may destroy were last applied with.
-    pub async fn recorded_answers(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        asked: &Lookup,
-    ) -> Result<Vec<(String, Lookup)>, ControlError> {
-        let mut found = self.records_of(clearance, project, asked, DESTROY).await?;
-        found.retain(|(_, lookup)| lookup.values.is_object());
-        Ok(found)
-    }
+/// The answers to a lookup that the stacks which the caller may destroy were last applied with.
+pub async fn recorded_answers(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    asked: &Lookup,
+) -> Result<Vec<(String, Lookup)>, ControlError> {
+    let mut found = records_of(services, clearance, project, asked, DESTROY).await?;
+    found.retain(|(_, lookup)| lookup.values.is_object());
+    Ok(found)
 }
 
 /// Replaces the capabilities among the lookups that a stack keeps with those of a patch, which expands whole sources too.

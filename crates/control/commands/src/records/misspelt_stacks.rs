@@ -1,11 +1,12 @@
 //! Suggests a stack for a reference to one that is misspelt. The planner cannot: it sees only the stacks that a forma
 //! names.
 
-use super::FormaStacks;
+use super::stacks::visible_stacks;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
+use formwork_services::services::Services;
 use std::collections::BTreeSet;
 
 /// The labels of the stacks in a request.
@@ -26,7 +27,7 @@ impl StackLabels {
     /// and on the stacks that the caller may list, so they reveal no other.
     pub(crate) async fn suggest(
         self,
-        stacks: &FormaStacks,
+        services: &Services,
         principal: &Principal,
         project: &ProjectId,
         found: &mut [Diagnostic],
@@ -38,7 +39,7 @@ impl StackLabels {
         if referred.is_empty() {
             return Ok(());
         }
-        let visible = stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+        let visible = visible_stacks(services, principal, project, &Query::default(), "stack").await?;
         known.extend(visible.into_iter().map(|stack| stack.doc.label));
         let mut suggest = Suggest::default();
         for label in referred.difference(&known) {

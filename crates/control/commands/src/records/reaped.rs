@@ -1,10 +1,10 @@
 //! Reaped targets: those that were unreachable for so long that Formwork stopped managing their resources. Their rows
 //! stay in the state and are skipped until a forma declares the target again.
 
-use super::FormaStacks;
 use formwork_core_model::{ErrorCode, ProjectId, Row, TargetName, target_stack};
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::BTreeSet;
 
 /// The names of the reaped targets of a project.
@@ -59,9 +59,7 @@ impl ReapedTargets {
     }
 }
 
-impl FormaStacks {
-    /// The reaped targets of a project.
-    pub async fn reaped(&self, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
-        Ok(ReapedTargets::among(&self.reader.rows(&target_stack(project)).await?))
-    }
+/// The reaped targets of a project.
+pub async fn reaped_targets(services: &Services, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
+    Ok(ReapedTargets::among(&services.reader.rows(&target_stack(project)).await?))
 }

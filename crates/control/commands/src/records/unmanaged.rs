@@ -1,6 +1,6 @@
 //! The records of unmanaged objects that discovery found.
 
-use super::FormaStacks;
+use super::reaped::reaped_targets;
 use formwork_core_model::{
     ContentHint, NativeId, PluginHints, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName,
     sha256_hex, target_stack,
@@ -10,6 +10,7 @@ use formwork_engine::Discovered;
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_services::error::ControlError;
 use formwork_services::query::{Searchable, Tags, truth};
+use formwork_services::services::Services;
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectWrite, Reader, Record, StoreError, StoredObject, UniqueKey,
     UnreadableRecord,
@@ -35,49 +36,47 @@ pub struct UnmanagedDoc {
     pub is_default: bool,
 }
 
-impl FormaStacks {
-    /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
-    /// imported since.
-    pub async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
-        let reaped = self.reaped(project).await?;
-        let records = self.reader.objects(&records(project, None)).await?.items;
-        let mut docs: Vec<UnmanagedDoc> = records.iter().map(UnmanagedDoc::read).collect::<Result<_, _>>()?;
-        docs.retain(|doc| !reaped.contains(&doc.target));
-        for doc in &mut docs {
-            withhold_content(doc, self.catalog.hints());
-        }
-        let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
-        docs.sort_by_cached_key(key);
-        Ok(docs)
+/// The records of all targets that are not reaped, by target, type and id. Includes objects that were
+/// imported since.
+pub async fn found_docs(services: &Services, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
+    let reaped = reaped_targets(services, project).await?;
+    let records = services.reader.objects(&records(project, None)).await?.items;
+    let mut docs: Vec<UnmanagedDoc> = records.iter().map(UnmanagedDoc::read).collect::<Result<_, _>>()?;
+    docs.retain(|doc| !reaped.contains(&doc.target));
+    for doc in &mut docs {
+        withhold_content(doc, services.catalog.hints());
     }
+    let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
+    docs.sort_by_cached_key(key);
+    Ok(docs)
+}
 
-    /// Whether the project has any records.
-    pub(crate) async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
-        let query = ListQuery { limit: 1, ..records(project, None) };
-        Ok(self.reader.objects(&query).await?.total > 0)
-    }
+/// Whether the project has any records.
+pub(crate) async fn has_discoveries(services: &Services, project: &ProjectId) -> Result<bool, ControlError> {
+    let query = ListQuery { limit: 1, ..records(project, None) };
+    Ok(services.reader.objects(&query).await?.total > 0)
+}
 
-    /// The id of the unmanaged object that a declaration names, if discovery found one.
-    pub(crate) async fn discovered_id(
-        &self,
-        project: &ProjectId,
-        resource: &ResourceDesired,
-        scopes: &mut Scopes<'_>,
-    ) -> Result<Option<NativeId>, ControlError> {
-        let Some(target) = &resource.target else { return Ok(None) };
-        let names = std::iter::once(&resource.label).chain(&resource.alias);
-        for name in names {
-            for key in ["label", "native_id"] {
-                let key = key_at(key, target, &resource.type_name, name.as_str());
-                let record = self.reader.find_object(Some(project), UnmanagedDoc::TYPE, &key).await?;
-                let Some(doc) = record.as_ref().map(UnmanagedDoc::read).transpose()? else { continue };
-                if doc.is_unmanaged(project, scopes).await? {
-                    return Ok(Some(doc.native_id));
-                }
+/// The id of the unmanaged object that a declaration names, if discovery found one.
+pub(crate) async fn discovered_id(
+    services: &Services,
+    project: &ProjectId,
+    resource: &ResourceDesired,
+    scopes: &mut Scopes<'_>,
+) -> Result<Option<NativeId>, ControlError> {
+    let Some(target) = &resource.target else { return Ok(None) };
+    let names = std::iter::once(&resource.label).chain(&resource.alias);
+    for name in names {
+        for key in ["label", "native_id"] {
+            let key = key_at(key, target, &resource.type_name, name.as_str());
+            let record = services.reader.find_object(Some(project), UnmanagedDoc::TYPE, &key).await?;
+            let Some(doc) = record.as_ref().map(UnmanagedDoc::read).transpose()? else { continue };
+            if doc.is_unmanaged(project, scopes).await? {
+                return Ok(Some(doc.native_id));
             }
         }
-        Ok(None)
     }
+    Ok(None)
 }
 
 impl UnmanagedDoc {

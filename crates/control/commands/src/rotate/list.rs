@@ -3,7 +3,7 @@
 use super::Rotate;
 use crate::formae::Formae;
 use crate::planning::generators::obstacles::Obstacle;
-use crate::records::stacks::StackRecord;
+use crate::records::stacks::{StackRecord, name_of_stack, visible_stacks};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, PLAN, stack_request};
 use formwork_core_model::generator::{generation, is_generator};
@@ -82,8 +82,8 @@ impl Formae {
                 .authorise(principal, project, Purpose::List, Effects::default())
                 .await?;
             let mut all = Vec::new();
-            for stack in self.stacks.visible_stacks(clearance, project, &query, "stack").await? {
-                for row in self.reader.rows(&stack.id).await? {
+            for stack in visible_stacks(&self.services, clearance, project, &query, "stack").await? {
+                for row in self.services.reader.rows(&stack.id).await? {
                     let Some(mut listed) = ListedGenerator::of(&stack, &row) else { continue };
                     if query.passes(&listed) {
                         // Each has the providers' versions of its own stacks, as on a schedule.
@@ -114,10 +114,8 @@ impl Formae {
             behind => behind?,
         };
         // The users of a row with an older value have that value too.
-        let behind = with_users(&*self.reader, &self.planner.catalog, project, behind).await?;
-        let mut users =
-            with_users(&*self.reader, &self.planner.catalog, project, BTreeSet::from([generator.id.clone()]))
-                .await?;
+        let behind = with_users(&self.services, project, behind).await?;
+        let mut users = with_users(&self.services, project, BTreeSet::from([generator.id.clone()])).await?;
         users.remove(&generator.id);
         let lost = self.lost_users(project, &generator).await?;
         for user in users.into_values().chain(lost) {
@@ -126,7 +124,7 @@ impl Formae {
                 continue;
             }
             listed.users.push(GeneratorUser {
-                stack: self.stacks.name_of_stack(&user.stack).await?,
+                stack: name_of_stack(&self.services, &user.stack).await?,
                 label: user.label.to_string(),
                 has_older_value: user.current.is_none() || behind.contains_key(&user.id),
                 type_name: user.type_name,

@@ -2,7 +2,7 @@
 //! has replaced. The state no longer has their declarations, so no rotation reaches them.
 
 use crate::formae::Formae;
-use crate::records::stacks::all_stacks;
+use crate::records::stacks::{all_stacks, name_of_stack};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row, mask};
 use formwork_deploy::authorise::Clearance;
 use formwork_planner::PatchMark;
@@ -17,9 +17,9 @@ impl Formae {
     ) -> Result<Vec<Row>, ControlError> {
         let mut rows = Vec::new();
         // The index of references between stacks answers only with live rows.
-        for stack in all_stacks(&*self.reader, project).await? {
+        for stack in all_stacks(&*self.services.reader, project).await? {
             // A damaged row of another stack must not stop a rotation.
-            let mut own = self.reader.rows(&stack.id).await.unwrap_or_default();
+            let mut own = self.services.reader.rows(&stack.id).await.unwrap_or_default();
             own.retain(|row| row.current.is_none() && row.references.contains(&generator.id));
             rows.extend(own);
         }
@@ -36,7 +36,7 @@ impl Formae {
         let mut warnings = Vec::new();
         for user in self.lost_users(project, generator).await? {
             let name = if clearance.sees_row(&user).await? {
-                let stack = self.stacks.name_of_stack(&user.stack).await?;
+                let stack = name_of_stack(&self.services, &user.stack).await?;
                 format!("`{stack}/{}`", user.label)
             } else {
                 "A resource that you may not see".to_owned()
@@ -46,7 +46,7 @@ impl Formae {
             let warning = Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);
             warnings.push(warning.hint("to create it again, apply the forma that declares it"));
         }
-        for row in self.reader.rows(&generator.stack).await? {
+        for row in self.services.reader.rows(&generator.stack).await? {
             if has_patched_secret(&row) && !row.references.contains(&generator.id) {
                 let message = format!(
                     "`{}` has a patched secret, so it does not get the new value of `{}` even if its source uses that",

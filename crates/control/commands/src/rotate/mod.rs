@@ -8,7 +8,9 @@ use crate::planning::FormaPlanInput;
 use crate::planning::checks::CommandChecks;
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::records::address::{Address, find};
+use crate::records::stacks::{name_of_stack, visible_stacks};
 use crate::start::{AppliedForma, show_or_start};
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Desired, ErrorCode, OnFailure, OperationKind, ProjectId, Row};
@@ -71,7 +73,7 @@ impl Formae {
         Box::pin(async move {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             let (stack, row) = self.find_generator(principal, &project, request).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
             let clearance = &self
@@ -93,7 +95,8 @@ impl Formae {
         generator: Row,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
-        let address = format!("{}/{}", self.stacks.name_of_stack(&generator.stack).await?, generator.label);
+        let address =
+            format!("{}/{}", name_of_stack(&self.services, &generator.stack).await?, generator.label);
         let (mut prepared, checks) =
             Box::pin(self.prepare_rotation(clearance, project, request, generator)).await?;
         prepared.notes.rotates = Some(address);
@@ -118,10 +121,10 @@ impl Formae {
             self.rotations.add_due_rotations(clearance, &mut input).await?;
             if !input.rotations.behind.is_empty() {
                 let behind = input.rotations.behind.clone();
-                let behind = with_users(&*self.reader, &self.planner.catalog, project, behind).await?;
+                let behind = with_users(&self.services, project, behind).await?;
                 let mut names = Vec::new();
                 for row in behind.values() {
-                    names.push(format!("{}/{}", self.stacks.name_of_stack(&row.stack).await?, row.label));
+                    names.push(format!("{}/{}", name_of_stack(&self.services, &row.stack).await?, row.label));
                 }
                 names.sort();
                 tracing::warn!(
@@ -142,12 +145,12 @@ impl Formae {
     ) -> Result<(String, Row), ControlError> {
         let name = &request.generator;
         let mut generators = Vec::new();
-        for stack in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
+        for stack in visible_stacks(&self.services, principal, project, &Query::default(), "stack").await? {
             // A schedule names its stack, so a damaged row of another one need not stop it.
             if request.is_scheduled && !name.starts_with(&format!("{}/", stack.doc.label)) {
                 continue;
             }
-            for row in self.reader.rows(&stack.id).await? {
+            for row in self.services.reader.rows(&stack.id).await? {
                 if is_generator(&row.type_name) && row.current.is_some() {
                     generators.push((stack.doc.label.clone(), row));
                 }

@@ -10,6 +10,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::{Clearance, Purpose};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::drift::unabsorbed_drift;
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_forma_model::{DesireRequest, Forma, desired};
@@ -67,10 +68,10 @@ impl Formae {
                 project: &project,
                 mode: Mode::Reconcile,
                 on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
+                catalog: &*self.services.catalog,
             };
             let mut input = FormaPlanInput::new(desired(forma, &request));
-            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let targets = self.services.reader.rows(&target_stack(&project)).await?;
             clearance.authorise_declared(&input.desired, &targets).await?;
             crate::planning::secret_settings::seal(&mut input.desired, forma, &targets);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
@@ -95,7 +96,7 @@ impl Formae {
     /// Uses the last sync's observations in place of reads.
     async fn add_last_sync(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-            let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+            let known = KnownDrift::load(&*self.services.reader, &stack.id).await?;
             let rows = input.rows.iter().filter(|row| row.stack == stack.id);
             input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(row, &known)?))));
         }
@@ -290,6 +291,6 @@ impl Comparison<'_> {
             patch: Patch::None,
             ..step.clone()
         };
-        Some((declared.masked(), self.formae.pipeline.drift.unabsorbed(&update, row, seen)))
+        Some((declared.masked(), unabsorbed_drift(&self.formae.services, &update, row, seen)))
     }
 }

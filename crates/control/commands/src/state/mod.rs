@@ -9,9 +9,14 @@ pub mod state_move;
 
 use crate::formae::State;
 use crate::records::address::{Address, find};
+use crate::records::formations::names::formation_named;
+use crate::records::from_rows::ordering_references;
 use crate::records::stacks::origin::Origin;
 use crate::records::stacks::settings::planned_stack;
-use crate::records::stacks::{NamedStack, StackRecord, listable};
+use crate::records::stacks::{
+    NamedStack, StackRecord, listable, stack_rows, stacks_labelled, stacks_named, stacks_with_rows,
+    visible_stacks,
+};
 use crate::start::{AppliedForma, show_or_start};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
@@ -180,14 +185,14 @@ impl State {
         principal: &Principal,
         project: &ProjectId,
     ) -> Result<Vec<ListedRow>, ControlError> {
-        let stacks = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+        let stacks = visible_stacks(&self.services, principal, project, &Query::default(), "stack").await?;
         self.live_rows(stacks).await
     }
 
     /// The live rows of some stacks, by stack, label and type.
     async fn live_rows(&self, stacks: Vec<StackRecord>) -> Result<Vec<ListedRow>, ControlError> {
         let mut all = Vec::new();
-        for (label, mut rows) in self.stacks.with_rows(stacks).await? {
+        for (label, mut rows) in stacks_with_rows(&self.services, stacks).await? {
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
             all.extend(rows.into_iter().filter(Row::is_live).map(|row| (label.clone(), row)));
         }
@@ -217,7 +222,7 @@ impl State {
         address: &str,
     ) -> Result<(), ControlError> {
         let is_named = |name: &str| is_within(address, name);
-        let Some(name) = self.formation_names.formation_named(principal, project, &is_named).await? else {
+        let Some(name) = formation_named(&self.services, principal, project, &is_named).await? else {
             return Ok(());
         };
         Err(ControlError::validation(format!(
@@ -253,7 +258,7 @@ impl State {
             let project = authorise::project_of(principal, project)?;
             let mut rows = match stack {
                 Some(label) => {
-                    let named = self.stacks.stacks_named(&project, vec![label]).await?;
+                    let named = stacks_named(&self.services, &project, vec![label]).await?;
                     self.live_rows(listable(principal, &project, named, &[])?).await?
                 }
                 None => self.listed_rows(principal, &project).await?,
@@ -263,31 +268,31 @@ impl State {
                 let mut entries = Vec::with_capacity(rows.len());
                 for listed in &mut rows {
                     let mut shown = entry(listed);
-                    if self.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
+                    if self.services.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
                         // A list must not fail for one call, whose status then shows that its objects may be out of date.
                         let _ = self.add_objects_of_failed_run(principal, &project, listed).await;
-                        shown.objects = objects_of(&listed.1, &self.catalog);
+                        shown.objects = objects_of(&listed.1, &self.services.catalog);
                     }
                     entries.push(shown);
                 }
                 return Ok(entries);
             };
-            let id = match find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
+            let id = match find_shown_objects(name, &rows, &self.services.catalog, &may_plan)? {
                 Some(named) => named.group.1.id.clone(),
                 None => find_row(name, &rows)?.1.id.clone(),
             };
             if let Some(at) = rows.iter().position(|(_, row)| row.id == id) {
                 self.add_objects_of_failed_run(principal, &project, &mut rows[at]).await?;
             }
-            if let Some(named) = find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
-                return Ok(vec![entry_of(&named, may_plan(&named.group.0), &self.catalog)?]);
+            if let Some(named) = find_shown_objects(name, &rows, &self.services.catalog, &may_plan)? {
+                return Ok(vec![entry_of(&named, may_plan(&named.group.0), &self.services.catalog)?]);
             }
             let listed @ (stack, row) = find_row(name, &rows)?;
             let object = row.current.as_ref();
             let mut shown = StateEntry {
                 properties: object.map(|object| object.sent.masked()),
                 attributes: if may_plan(stack) {
-                    object.map(|object| shown_attributes(object, &self.catalog))
+                    object.map(|object| shown_attributes(object, &self.services.catalog))
                 } else {
                     None
                 },
@@ -326,7 +331,7 @@ impl State {
             let mut chosen = Vec::new();
             let mut objects = Vec::new();
             for name in &request.resources {
-                match find_objects(name, &listed, &self.catalog)? {
+                match find_objects(name, &listed, &self.services.catalog)? {
                     Some(named) => objects.push(named),
                     None => chosen.push(self.row_to_edit(principal, &project, name, &listed).await?),
                 }
@@ -337,7 +342,7 @@ impl State {
             let purpose = Purpose::Destroy.before_review(intent, principal, &project, &stacks);
             let clearance =
                 &self.pipeline.authoriser.authorise(principal, &project, purpose, effects).await?;
-            let known = self.stacks.stacks_labelled(&project, &stacks).await?;
+            let known = stacks_labelled(&self.services, &project, &stacks).await?;
             // Use the plugin versions that these stacks were last applied with.
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
             // Reject stacks that were applied from another project directory or environment, unless the request takes them
@@ -345,7 +350,7 @@ impl State {
             let mut warnings =
                 Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
             let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
-            let all = self.stacks.stack_rows(&project).await?;
+            let all = stack_rows(&self.services, &project).await?;
             let dependents = self.dependents(clearance, &project, &all, &going).await?;
 
             // Plan a destroy in which every object is retained, so that only the rows go.
@@ -357,7 +362,9 @@ impl State {
             };
             let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
             let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going, &going).await?;
-            warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row, self.catalog.hints())));
+            warnings.extend(
+                chosen.iter().filter_map(|(_, row)| exposed_content(row, self.services.catalog.hints())),
+            );
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =
                     Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
@@ -405,7 +412,7 @@ impl State {
                 if !row.references.iter().any(|id| going.contains(id)) {
                     continue;
                 }
-                let ordering = self.stacks.ordering_references(project, row).await?;
+                let ordering = ordering_references(&self.services, project, row).await?;
                 if stack != TARGET_STACK && !clearance.sees_stack(stack) {
                     referrers.push(HIDDEN_RESOURCE.to_owned());
                 } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {

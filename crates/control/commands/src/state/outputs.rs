@@ -2,9 +2,10 @@
 
 use crate::formae::State;
 use crate::records::stacks::outputs::{
-    StackOutputs, StackRows, references, refers_to_secret, resolved, row_of, shown,
+    StackOutputs, StackRows, load_referred, references, refers_to_secret, resolved, row_of, shown,
 };
-use crate::records::stacks::secret_outputs::is_sealed;
+use crate::records::stacks::secret_outputs::{is_sealed, open_output};
+use crate::records::stacks::{known_stack, visible_stacks};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
 use formwork_core_model::{
@@ -88,7 +89,7 @@ impl State {
                 .authoriser
                 .authorise(principal, project, Purpose::Apply, reading.into())
                 .await?;
-            let named = self.stacks.known_stack(project, stack).await?;
+            let named = known_stack(&self.services, project, stack).await?;
             let doc = named.doc().cloned().unwrap_or_default();
             let not_found = || {
                 let message = format!("The stack '{stack}' has no secret output '{name}'.");
@@ -100,7 +101,7 @@ impl State {
                 ControlError::new(ErrorCode::SecretUnavailable, message)
             };
             let declared = if is_sealed(stored) {
-                self.stacks.opened(&named.id, name, stored)
+                open_output(&self.services, &named.id, name, stored)
             } else {
                 Some(Secret::new(stored.clone()))
             };
@@ -120,7 +121,7 @@ impl State {
                 if !rows.contains_key(&*source.name) {
                     rows.insert(
                         source.name.to_string(),
-                        self.reader.rows(&stack_id(project, &source.name)).await?,
+                        self.services.reader.rows(&stack_id(project, &source.name)).await?,
                     );
                 }
                 let is_hidden = shown(&rows, &reference) == Operand::Pending;
@@ -171,7 +172,9 @@ impl State {
             let project = authorise::project_of(principal, project)?;
             let mut all = Vec::new();
             let mut rows = StackRows::new();
-            for record in self.stacks.visible_stacks(principal, &project, &Query::default(), "stack").await? {
+            for record in
+                visible_stacks(&self.services, principal, &project, &Query::default(), "stack").await?
+            {
                 let mut outputs = StackOutputs {
                     stack: record.doc.label,
                     values: IndexMap::new(),
@@ -188,7 +191,7 @@ impl State {
                     }
                     let mut value = None;
                     if let Ok(declared) = wire::read_value(stored, &project) {
-                        self.stacks.load_referred(principal, &project, &declared, &mut rows).await?;
+                        load_referred(&self.services, principal, &project, &declared, &mut rows).await?;
                         if refers_to_secret(&rows, &declared) {
                             outputs.secret.push(name);
                             continue;

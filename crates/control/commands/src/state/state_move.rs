@@ -7,8 +7,12 @@ use super::{ListedRow, address};
 use crate::formae::State;
 use crate::records::address::{Address, destination};
 use crate::records::stacks::origin::Origin;
+use crate::records::stacks::policies::named_policies;
+use crate::records::stacks::secret_outputs::{follow_outputs, moved_output};
 use crate::records::stacks::settings::{self, SettingChange};
-use crate::records::stacks::{NamedStack, RecordChanges, StackDoc};
+use crate::records::stacks::{
+    NamedStack, RecordChanges, StackDoc, known_stack, stack_records, stacks_labelled,
+};
 use crate::start::{AppliedForma, show_or_start};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, stack_request};
@@ -77,7 +81,8 @@ impl State {
             }
             let source = self.row_to_edit(principal, &project, &request.source, &listed).await?;
             let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
-            let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
+            let is_type =
+                |name: &str| name.contains("::") || self.services.catalog.get(&name.into()).is_some();
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
             let purpose = Purpose::Apply.before_review(intent, principal, &project, &labels);
@@ -87,7 +92,7 @@ impl State {
                 .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
 
-            let known = self.stacks.stacks_labelled(&project, &labels).await?;
+            let known = stacks_labelled(&self.services, &project, &labels).await?;
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
             for stack in &known {
                 if stack.record.is_none() {
@@ -117,21 +122,21 @@ impl State {
         let from = address(source);
         let row = &source.1;
         let stack = stack_id(project, to.stack);
-        let mut rows = self.reader.rows(&stack).await?;
+        let mut rows = self.services.reader.rows(&stack).await?;
         check_movable(source, to, &rows)?;
         let [from_key, to_key] = [from.stack, to.stack].map(|name| StackKey::new(project.clone(), name));
         let label = Label::from(to.label);
         let request =
             RowMove { row, from: &from_key, to: (&stack, &to_key), label: &label, neighbours: &rows };
-        let mut plan = plan_move(&request, &*self.catalog);
+        let mut plan = plan_move(&request, &*self.services.catalog);
 
         let mut is_last = false;
         if stack != row.stack {
-            let left = self.reader.rows(&row.stack).await?;
+            let left = self.services.reader.rows(&row.stack).await?;
             is_last = left.iter().all(|other| other.id == row.id || !other.is_live());
             rows.extend(left);
         }
-        rows.extend(self.reader.rows(&target_stack(project)).await?);
+        rows.extend(self.services.reader.rows(&target_stack(project)).await?);
         let RecordChanges { writes, settings } =
             self.records_after_move(clearance, project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
@@ -155,8 +160,8 @@ impl State {
     ) -> Result<RecordChanges, ControlError> {
         // The records of both stacks, and of every stack whose outputs refer to the resource.
         let mut docs = BTreeMap::new();
-        for mut record in self.stacks.stack_records(project, &Query::default(), "stack").await? {
-            if self.stacks.follow_outputs(project, &record.id, &mut record.doc.outputs, &[[from, to]])
+        for mut record in stack_records(&self.services, project, &Query::default(), "stack").await? {
+            if follow_outputs(&self.services, project, &record.id, &mut record.doc.outputs, &[[from, to]])
                 || [from.stack, to.stack].contains(&record.doc.label.as_str())
             {
                 docs.insert(record.doc.label.clone(), record.doc);
@@ -172,16 +177,16 @@ impl State {
         if is_last {
             let stacks = [from.stack, to.stack].map(|label| stack_id(project, label));
             for (name, value) in left.outputs {
-                let value = self.stacks.moved_output(&name, value, stacks.each_ref());
+                let value = moved_output(&self.services, &name, value, stacks.each_ref());
                 arrived.outputs.entry(name).or_insert(value);
             }
             docs.insert(from.stack.to_owned(), empty(from.stack));
         }
 
-        let shared = self.stacks.named_policies(project).await?;
+        let shared = named_policies(&self.services, project).await?;
         let mut changes = RecordChanges::default();
         for (label, after) in &docs {
-            let stack = self.stacks.known_stack(project, label).await?;
+            let stack = known_stack(&self.services, project, label).await?;
             let before = stack.doc().cloned();
             if before.as_ref() != Some(after) && !(is_last && label == from.stack) {
                 changes.writes.push(stack.write(project, after));

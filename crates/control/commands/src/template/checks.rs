@@ -28,7 +28,7 @@ impl FrontEndChecks for DeployChecks<'_> {
         let project = &context.plan.project;
         if let Some(name) = self.new_name {
             let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
-            if self.formations.reader.find_object(Some(project), TYPE, &key).await?.is_some() {
+            if self.formations.services.reader.find_object(Some(project), TYPE, &key).await?.is_some() {
                 assessment.refuse(RefusalKind::Rejected, name_conflict(name));
             }
         }

@@ -75,7 +75,7 @@ impl Formations {
                      template. To go back, pass an earlier template or a `revision`.",
                 ));
             }
-            let stored = TemplateInput::Json(record.template(&self.key)?);
+            let stored = TemplateInput::Json(record.template(&self.services.key)?);
             return Ok((self.templates.prepare(&stored).await?, TemplateSource::Stored));
         };
         if failed.was_canceled && !failed.origin.is_stored && record.doc.outputs.is_some() {
@@ -85,7 +85,7 @@ impl Formations {
                 record.doc.revision
             )));
         }
-        let template = open_template(&self.key, &record.id, &failed.template)?;
+        let template = open_template(&self.services.key, &record.id, &failed.template)?;
         // Add the parameters of the failed deploy that this request does not pass.
         failed.complete(&template, supplied)?;
         let source = match failed.origin {

@@ -4,9 +4,11 @@ use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
 use super::owner::claim;
 use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
+use super::view::load_formation;
 use super::{Formations, ObservePolicy};
 use crate::records::formations::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use formwork_access::authorise::AccessRequest;
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
     ErrorCode, Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey,
@@ -96,7 +98,7 @@ impl Formations {
                 .authorise(principal, &project, Purpose::Apply, None)
                 .await?
                 .with_formation_permit(permit, &request.name);
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             check_name(&request.name)?;
             // Choose the versions of providers. There is no stack yet that has recorded any.
             self.pipeline.versions.adopt_to_apply([].into()).await?;
@@ -125,7 +127,7 @@ impl Formations {
                 &stack,
                 &StackKey::new(project.clone(), request.name.as_str()),
             );
-            let sealed = seal_template(&self.key, &stack, checked.template.raw());
+            let sealed = seal_template(&self.services.key, &stack, checked.template.raw());
             let pending = PendingDeploy {
                 operation: operation.clone(),
                 kind: OperationKind::Create,
@@ -167,7 +169,7 @@ impl Formations {
         id: &StackId,
         request: UpdateFormation,
     ) -> Result<Deploy, ControlError> {
-        let existing = self.formation_records.get(principal, id).await?;
+        let existing = load_formation(&self.services, principal, id).await?;
         let permit = self
             .authoriser
             .permit(principal, &existing.access_request("formations:UpdateFormation"), id.as_str())
@@ -207,7 +209,7 @@ impl Formations {
             pending: Some(PendingDeploy {
                 operation: operation.clone(),
                 kind: OperationKind::Update,
-                template: Some(seal_template(&self.key, id, checked.to_store())),
+                template: Some(seal_template(&self.services.key, id, checked.to_store())),
                 resolved_parameters: prepared.notes.resolved_parameters.clone(),
                 kept_secrets: prepared.notes.kept_secrets.clone(),
                 origin: prepared.notes.origin.clone(),

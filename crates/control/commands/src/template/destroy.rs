@@ -4,6 +4,7 @@ use super::Formations;
 use super::checks::DeleteChecks;
 use super::deploy::Deploy;
 use super::owner::{check_deletes, claim};
+use super::view::load_formation;
 use crate::operations::name_failures;
 use crate::planning::common::{plan_deletion, request_from_rows};
 use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
@@ -42,7 +43,7 @@ impl Formations {
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            let existing = self.formation_records.get(principal, id).await?;
+            let existing = load_formation(&self.services, principal, id).await?;
             let permit = self
                 .authoriser
                 .permit(principal, &existing.access_request("formations:DeleteFormation"), id.as_str())
@@ -88,7 +89,7 @@ impl Formations {
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let name = self.formation_records.get(principal, id).await?.doc.name;
+            let name = load_formation(&self.services, principal, id).await?.doc.name;
             let shown = self.show_deletion(principal, id, options, Intent::Preview).await?;
             Ok(PlannedForma { settings: vec![super::settings::deletion(&name)], ..shown.into() })
         })
@@ -103,7 +104,7 @@ impl Formations {
         intent: Intent,
     ) -> BoxFuture<'a, Result<ShownPlan, ControlError>> {
         Box::pin(async move {
-            let existing = self.formation_records.get(principal, id).await?;
+            let existing = load_formation(&self.services, principal, id).await?;
             let clearance = &self.authorise(principal, &existing.project, Purpose::Plan, Some(id)).await?;
             let prepared = self.prepare_deletion(&existing, options).await?;
             let checks = DeleteChecks { formations: self, record: &existing };
@@ -126,9 +127,10 @@ impl Formations {
         let _phase = progress::enter(Phase::Planning);
         let desired = nothing_desired(existing);
         let loading = Stage::for_desired("load", &desired);
-        let rows = progress::during(Phase::LoadingState, self.reader.rows(&existing.id)).await?;
+        let rows = progress::during(Phase::LoadingState, self.services.reader.rows(&existing.id)).await?;
         drop(loading);
-        let planning = plan_deletion(&request_from_rows(&desired, &rows, &self.catalog, &self.key));
+        let planning =
+            plan_deletion(&request_from_rows(&desired, &rows, &self.services.catalog, &self.services.key));
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
         check_deletes(&existing.doc, options, &output.plan)?;
         let _stage = Stage::for_desired("prepare", &desired);
@@ -153,12 +155,12 @@ impl Formations {
             .map(|object| (object.type_name.clone(), object.native_id.clone()))
             .collect();
         let can_be_blocked = |type_name: &TypeName| {
-            self.catalog.get(type_name).is_some_and(|rules| rules.capabilities().delete_blockers)
+            self.services.catalog.get(type_name).is_some_and(|rules| rules.capabilities().delete_blockers)
         };
         if !to_delete.iter().any(|(type_name, _)| can_be_blocked(type_name)) {
             return Ok(());
         }
-        let deadline = self.clock.now().plus(PREFLIGHT_MILLIS);
+        let deadline = self.services.clock.now().plus(PREFLIGHT_MILLIS);
         let context = CallContext::observing(record.project.clone(), principal.actor.clone(), deadline);
         let blockers = self
             .platform

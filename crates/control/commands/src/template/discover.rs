@@ -1,6 +1,7 @@
 //! Discovers the objects on a formation's targets. Nothing is changed or stored.
 
 use super::Formations;
+use super::view::load_formation;
 use formwork_core_model::{Row, StackId};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::shared::secrets::former_secrets;
@@ -33,9 +34,9 @@ impl Formations {
         scope: DiscoveryScope,
     ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             let clearance = &self.authorise(principal, &record.project, Purpose::Plan, Some(id)).await?;
-            let rows = self.reader.rows(id).await?;
+            let rows = self.services.reader.rows(id).await?;
             let managed: BTreeSet<_> = match scope {
                 DiscoveryScope::Others => {
                     rows.iter().flat_map(Row::objects).map(|(kind, id)| (kind.clone(), id.clone())).collect()
@@ -43,12 +44,12 @@ impl Formations {
                 DiscoveryScope::All => BTreeSet::new(),
             };
             // Discovery must mask the properties that are or were secret in a managed object.
-            let mut secret_paths = former_secrets::load(&*self.reader, &record.project).await?;
+            let mut secret_paths = former_secrets::load(&*self.services.reader, &record.project).await?;
             for object in rows.iter().filter_map(|row| row.current.as_ref()) {
-                let paths = former_secrets::secret_paths(object, self.catalog.hints());
+                let paths = former_secrets::secret_paths(object, self.services.catalog.hints());
                 secret_paths.add(&object.type_name, &object.native_id, paths);
             }
-            former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
+            former_secrets::add_managed(&mut secret_paths, &rows, self.services.catalog.hints());
             let mut all = Discoveries::default();
             for target in rows.iter().filter(|row| row.is_target() && row.current.is_some()) {
                 let request = DiscoverRequest {
@@ -57,8 +58,8 @@ impl Formations {
                     trace: clearance.trace.clone(),
                     secret_paths: secret_paths.clone(),
                     target: Some(target.clone()),
-                    types: self.catalog.discovered_at(target),
-                    catalog: self.catalog.clone(),
+                    types: self.services.catalog.discovered_at(target),
+                    catalog: self.services.catalog.clone(),
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };

@@ -2,7 +2,7 @@
 //! replaces one.
 
 use super::Formations;
-use super::history::{RecordedParameter, kept};
+use super::history::{RecordedParameter, kept, parameters_of_revision};
 use crate::records::formations::FormationRecord;
 use crate::records::formations::notes::NO_ECHO;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
@@ -28,8 +28,7 @@ impl Formations {
             if open.is_empty() {
                 break;
             }
-            let mut recorded =
-                self.formation_records.parameters_of_revision(record, revision, &self.secrets).await?;
+            let mut recorded = parameters_of_revision(&self.services, record, revision).await?;
             for (name, parameter) in std::mem::take(&mut open) {
                 let keeps_present = parameter.use_previous_value && parameter.default.is_none();
                 match recorded.remove(&**name) {
@@ -71,7 +70,7 @@ impl Formations {
         if defaulted.is_empty() {
             return warnings;
         }
-        let stored = record.template(&self.key).unwrap_or_default();
+        let stored = record.template(&self.services.key).unwrap_or_default();
         let resolved = record.doc.resolved_parameters.as_ref().unwrap_or(&Json::Null);
         for (name, parameter) in defaulted {
             let earlier = &stored["parameters"][&**name];

@@ -36,7 +36,7 @@ pub struct GraphEdgeView {
 impl Templates {
     /// The JSON Schema of templates, with the types that exist here.
     pub fn schema(&self) -> Json {
-        formwork_formation::template_schema(&*self.catalog)
+        formwork_formation::template_schema(&*self.services.catalog)
     }
 
     /// The dependency graph of a template.

@@ -2,16 +2,18 @@
 //! kept. Each is written in the transaction that ends its deploy, so neither exists without the
 //! other.
 
+use super::FormationViews;
 use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
-use super::{FormationRecords, FormationViews};
+use super::view::load_formation;
 use crate::records::formations::notes::NO_ECHO;
 use crate::records::formations::{FormationDoc, FormationRecord, open_template};
 use formwork_access::authorise;
 use formwork_core_model::{ActorId, ErrorCode, Json, OperationId, ProjectId, Sealed, StackId, Timestamp};
-use formwork_deploy::shared::secrets::later_secrets::{Moment, SecretHistory};
+use formwork_deploy::shared::secrets::later_secrets::{Moment, secrets_since};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{ObjectWrite, Page, Record};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -126,7 +128,7 @@ impl FormationViews {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<RevisionView>, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             authorise::check_allowed(principal, &record.access_request("formations:GetFormation"))?;
             let numbers = kept(&record.doc);
             let total = numbers.clone().count();
@@ -134,7 +136,9 @@ impl FormationViews {
             for number in numbers.rev().skip(offset).take(limit) {
                 // A deploy may have pruned this revision since the record was read.
                 docs.extend(
-                    RevisionDoc::load(&*self.reader, &object_id(id, number)).await?.map(|found| found.doc),
+                    RevisionDoc::load(&*self.services.reader, &object_id(id, number))
+                        .await?
+                        .map(|found| found.doc),
                 );
             }
             let items = self.revision_views(&record, docs, false).await?;
@@ -153,9 +157,9 @@ impl FormationViews {
         number: u64,
     ) -> BoxFuture<'a, Result<RevisionView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             authorise::check_allowed(principal, &record.access_request("formations:GetFormation"))?;
-            let doc = self.formation_records.revision(&record, number).await?;
+            let doc = load_revision(&self.services, &record, number).await?;
             Ok(self.revision_views(&record, vec![doc], true).await?.remove(0))
         })
     }
@@ -170,14 +174,14 @@ impl FormationViews {
         let id = &record.id;
         let Some(oldest) = docs.last() else { return Ok(Vec::new()) };
         let moment = Moment { operation: Some(&oldest.operation), at: oldest.at };
-        let mut secrets = self.secrets.since(std::slice::from_ref(id), moment).await?;
-        let secret_parameters = self.formation_records.secret_parameters(record)?;
-        let present = if secrets.is_empty() { Json::Null } else { record.template(&self.key)? };
+        let mut secrets = secrets_since(&self.services, std::slice::from_ref(id), moment).await?;
+        let secret_parameters = secret_parameter_names(&self.services, record)?;
+        let present = if secrets.is_empty() { Json::Null } else { record.template(&self.services.key)? };
         let mut views = Vec::new();
         for mut doc in docs {
             let mut template = None;
             if with_templates || !secrets.is_empty() {
-                let stored = open_template(&self.key, id, &doc.template)?;
+                let stored = open_template(&self.services.key, id, &doc.template)?;
                 template = with_templates.then(|| self.masked(stored.clone()));
                 if !secrets.is_empty() {
                     mask_later_secrets(
@@ -195,81 +199,86 @@ impl FormationViews {
     }
 }
 
-impl FormationRecords {
-    /// The template of a revision as it was deployed, and its lineage.
-    pub(super) async fn open_revision(
-        &self,
-        record: &FormationRecord,
-        number: u64,
-    ) -> Result<(Json, Lineage), ControlError> {
-        let doc = self.revision(record, number).await?;
-        Ok((open_template(&self.key, &record.id, &doc.template)?, doc.lineage))
-    }
+/// The template of a revision as it was deployed, and its lineage.
+pub(super) async fn open_revision(
+    services: &Services,
+    record: &FormationRecord,
+    number: u64,
+) -> Result<(Json, Lineage), ControlError> {
+    let doc = load_revision(services, record, number).await?;
+    Ok((open_template(&services.key, &record.id, &doc.template)?, doc.lineage))
+}
 
-    /// The template of a revision, to deploy it again.
-    pub(super) async fn template_of_revision(
-        &self,
-        record: &FormationRecord,
-        number: u64,
-    ) -> Result<Json, ControlError> {
-        let (mut template, _) = self.open_revision(record, number).await?;
-        // Only a template that is sent can make a secret parameter public.
-        for name in self.secret_parameters(record)? {
-            let parameter = template.get_mut("parameters").and_then(|all| all.get_mut(&name));
-            if let Some(parameter) = parameter.and_then(Json::as_object_mut) {
-                parameter.insert("no_echo".to_owned(), true.into());
-            }
+/// The template of a revision, to deploy it again.
+pub(super) async fn template_of_revision(
+    services: &Services,
+    record: &FormationRecord,
+    number: u64,
+) -> Result<Json, ControlError> {
+    let (mut template, _) = open_revision(services, record, number).await?;
+    // Only a template that is sent can make a secret parameter public.
+    for name in secret_parameter_names(services, record)? {
+        let parameter = template.get_mut("parameters").and_then(|all| all.get_mut(&name));
+        if let Some(parameter) = parameter.and_then(Json::as_object_mut) {
+            parameter.insert("no_echo".to_owned(), true.into());
         }
-        Ok(template)
     }
+    Ok(template)
+}
 
-    /// The parameters of a revision, to deploy it again. A passed value that its view masks is not reused.
-    pub(super) async fn parameters_of_revision(
-        &self,
-        record: &FormationRecord,
-        number: u64,
-        history: &SecretHistory,
-    ) -> Result<BTreeMap<String, RecordedParameter>, ControlError> {
-        let mut doc = self.revision(record, number).await?;
-        let Some(Json::Object(values)) = doc.resolved_parameters.clone() else { return Ok(BTreeMap::new()) };
-        let template = open_template(&self.key, &record.id, &doc.template)?;
-        let moment = Moment { operation: Some(&doc.operation), at: doc.at };
-        let mut secrets = history.since(std::slice::from_ref(&record.id), moment).await?;
-        let present = record.template(&self.key)?;
-        mask_later_secrets(&template, None, doc.resolved_parameters.as_mut(), &present, &mut secrets);
-        let shown =
-            view(&record.id, doc, &self.secret_parameters(record)?).resolved_parameters.unwrap_or_default();
-        let mut parameters = BTreeMap::new();
-        for (name, value) in values {
-            let is_secret = shown[&name] == NO_ECHO && value != template["parameters"][&name]["default"];
-            parameters.insert(
-                name,
-                if is_secret { RecordedParameter::Secret } else { RecordedParameter::Value(value) },
-            );
-        }
-        Ok(parameters)
+/// The parameters of a revision, to deploy it again. A passed value that its view masks is not reused.
+pub(super) async fn parameters_of_revision(
+    services: &Services,
+    record: &FormationRecord,
+    number: u64,
+) -> Result<BTreeMap<String, RecordedParameter>, ControlError> {
+    let mut doc = load_revision(services, record, number).await?;
+    let Some(Json::Object(values)) = doc.resolved_parameters.clone() else { return Ok(BTreeMap::new()) };
+    let template = open_template(&services.key, &record.id, &doc.template)?;
+    let moment = Moment { operation: Some(&doc.operation), at: doc.at };
+    let mut secrets = secrets_since(services, std::slice::from_ref(&record.id), moment).await?;
+    let present = record.template(&services.key)?;
+    mask_later_secrets(&template, None, doc.resolved_parameters.as_mut(), &present, &mut secrets);
+    let shown = view(&record.id, doc, &secret_parameter_names(services, record)?)
+        .resolved_parameters
+        .unwrap_or_default();
+    let mut parameters = BTreeMap::new();
+    for (name, value) in values {
+        let is_secret = shown[&name] == NO_ECHO && value != template["parameters"][&name]["default"];
+        parameters.insert(
+            name,
+            if is_secret { RecordedParameter::Secret } else { RecordedParameter::Value(value) },
+        );
     }
+    Ok(parameters)
+}
 
-    /// The parameters that are secret in a formation's present template.
-    fn secret_parameters(&self, record: &FormationRecord) -> Result<Vec<String>, ControlError> {
-        let Some(sealed) = &record.doc.template else { return Ok(Vec::new()) };
-        let template = open_template(&self.key, &record.id, sealed)?;
-        let parameters = template["parameters"].as_object().into_iter().flatten();
-        Ok(parameters
-            .filter(|(_, parameter)| parameter["no_echo"] == true)
-            .map(|(name, _)| name.clone())
-            .collect())
-    }
+/// The parameters that are secret in a formation's present template.
+fn secret_parameter_names(
+    services: &Services,
+    record: &FormationRecord,
+) -> Result<Vec<String>, ControlError> {
+    let Some(sealed) = &record.doc.template else { return Ok(Vec::new()) };
+    let template = open_template(&services.key, &record.id, sealed)?;
+    let parameters = template["parameters"].as_object().into_iter().flatten();
+    Ok(parameters
+        .filter(|(_, parameter)| parameter["no_echo"] == true)
+        .map(|(name, _)| name.clone())
+        .collect())
+}
 
-    /// Loads a revision. Fails if it never existed or was pruned.
-    async fn revision(&self, record: &FormationRecord, number: u64) -> Result<RevisionDoc, ControlError> {
-        let revision = RevisionDoc::load(&*self.reader, &object_id(&record.id, number)).await?;
-        let missing = || {
-            let message = format!("Formation '{}' has no revision {number}.", record.id);
-            ControlError::new(ErrorCode::ResourceNotFound, message)
-        };
-        Ok(revision.ok_or_else(missing)?.doc)
-    }
+/// Loads a revision. Fails if it never existed or was pruned.
+async fn load_revision(
+    services: &Services,
+    record: &FormationRecord,
+    number: u64,
+) -> Result<RevisionDoc, ControlError> {
+    let revision = RevisionDoc::load(&*services.reader, &object_id(&record.id, number)).await?;
+    let missing = || {
+        let message = format!("Formation '{}' has no revision {number}.", record.id);
+        ControlError::new(ErrorCode::ResourceNotFound, message)
+    };
+    Ok(revision.ok_or_else(missing)?.doc)
 }
 
 /// The view of a revision, without its template. The `secret` parameters are masked, even if they were public

@@ -26,7 +26,7 @@ mod settings;
 mod source_lines;
 mod targets;
 mod validate;
-mod view;
+pub mod view;
 
 pub use deploy::{CreateFormation, Deploy, UpdateFormation};
 pub use discover::DiscoveryScope;
@@ -44,48 +44,28 @@ pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
 
 use formwork_access::Authoriser;
-use formwork_access::projects::ProjectRecords;
-use formwork_core_model::InstanceKey;
 use formwork_deploy::pipeline::Pipeline;
-use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
-use formwork_engine::Clock;
-use formwork_formation::Limits;
 use formwork_platform::Platform;
 use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::Store;
 use phases::TemplatePlanner;
 use std::sync::Arc;
 
-/// Reads the records of formations and their stored templates.
-pub struct FormationRecords {
-    reader: Arc<dyn Reader>,
-    key: InstanceKey,
-}
-
-impl FormationRecords {
-    pub fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone(), key: services.key.clone() }
-    }
-}
-
 /// Checks and lowers templates, independently of any formation.
 pub struct Templates {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
-    limits: Limits,
     blocking: BlockingPool,
 }
 
 impl Templates {
-    pub fn new(services: &Services, authoriser: &Arc<Authoriser>, pipeline: &Arc<Pipeline>) -> Self {
+    pub fn new(services: &Arc<Services>, authoriser: &Arc<Authoriser>, pipeline: &Arc<Pipeline>) -> Self {
         Self {
+            services: services.clone(),
             authoriser: authoriser.clone(),
             pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-            limits: services.limits,
             blocking: BlockingPool::default(),
         }
     }
@@ -93,76 +73,51 @@ impl Templates {
 
 /// Shows formations with their revisions and operations. Credentials are masked.
 pub struct FormationViews {
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    formation_records: Arc<FormationRecords>,
     templates: Arc<Templates>,
-    reader: Arc<dyn Reader>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
     masked_templates: MaskedTemplates,
-    secrets: SecretHistory,
 }
 
 impl FormationViews {
-    pub fn new(
-        services: &Services,
-        authoriser: &Arc<Authoriser>,
-        formation_records: &Arc<FormationRecords>,
-        templates: &Arc<Templates>,
-    ) -> Self {
+    pub fn new(services: &Arc<Services>, authoriser: &Arc<Authoriser>, templates: &Arc<Templates>) -> Self {
         Self {
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            formation_records: formation_records.clone(),
             templates: templates.clone(),
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
             masked_templates: MaskedTemplates::default(),
-            secrets: SecretHistory::new(services),
         }
     }
 }
 
 /// Plans, creates, updates and deletes formations, and applies saved plans.
 pub struct Formations {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
-    formation_records: Arc<FormationRecords>,
     templates: Arc<Templates>,
     planner: TemplatePlanner,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
     platform: Arc<Platform>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
-    clock: Arc<dyn Clock>,
-    secrets: SecretHistory,
 }
 
 impl Formations {
     pub fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        platform: &Arc<Platform>,
         authoriser: &Arc<Authoriser>,
-        formation_records: &Arc<FormationRecords>,
         templates: &Arc<Templates>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            formation_records: formation_records.clone(),
             templates: templates.clone(),
             planner: TemplatePlanner::new(services, templates, pipeline),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
+            store: store.clone(),
             pipeline: pipeline.clone(),
-            platform: services.platform.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-            clock: services.clock.clone(),
-            secrets: SecretHistory::new(services),
+            platform: platform.clone(),
         }
     }
 }

@@ -9,8 +9,8 @@ use super::{Templates, kept_properties};
 use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
 use crate::records::formations::FormationRecord;
 use formwork_core_model::{
-    Desired, Diagnostic, InstanceKey, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row,
-    RowId, Severity, StackKey,
+    Desired, Diagnostic, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row, RowId, Severity,
+    StackKey,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::{Consultation, Consulted};
@@ -22,15 +22,13 @@ use formwork_deploy::shared::history::interrupted_renames::find_aliases;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
 use formwork_deploy::shared::request::Refresh;
 use formwork_deploy::shared::secrets::kept_secrecy::keep_secrecy;
-use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
+use formwork_deploy::shared::secrets::later_secrets::earlier_rows;
 use formwork_engine::progress::{self, Phase};
 use formwork_formation::missing_parameters;
 use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, matched_rows, plan};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -62,24 +60,18 @@ struct Planned {
 
 /// Plans the deploy of a template.
 pub(super) struct TemplatePlanner {
+    pub(super) services: Arc<Services>,
     pub(super) templates: Arc<Templates>,
     pub(super) pipeline: Arc<Pipeline>,
-    reader: Arc<dyn Reader>,
-    pub(super) catalog: Arc<TypeCatalog>,
-    pub(super) key: InstanceKey,
-    secrets: SecretHistory,
 }
 
 impl TemplatePlanner {
-    pub(super) fn new(services: &Services, templates: &Arc<Templates>, pipeline: &Arc<Pipeline>) -> Self {
-        Self {
-            templates: templates.clone(),
-            pipeline: pipeline.clone(),
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-            secrets: SecretHistory::new(services),
-        }
+    pub(super) fn new(
+        services: &Arc<Services>,
+        templates: &Arc<Templates>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self { services: services.clone(), templates: templates.clone(), pipeline: pipeline.clone() }
     }
 
     /// Reads the live state and plans.
@@ -115,7 +107,7 @@ impl TemplatePlanner {
             stack.on_failure = plan_input.on_failure;
         }
         let rows = match plan_input.existing {
-            Some(_) => progress::during(Phase::LoadingState, self.reader.rows(&stack)).await?,
+            Some(_) => progress::during(Phase::LoadingState, self.services.reader.rows(&stack)).await?,
             None => Vec::new(),
         };
         admit_declarations(&self.pipeline, clearance, &desired, &rows).await?;
@@ -192,7 +184,7 @@ impl TemplatePlanner {
                 observations: observed,
                 imports,
                 incomplete,
-                ..request_from_rows(desired, rows, &self.catalog, &self.key)
+                ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
             };
             // A provider would reject a declaration whose values are left out.
             if incomplete {
@@ -212,8 +204,13 @@ impl TemplatePlanner {
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.check_portable(&checked.template, desired, &output.plan, rows)?;
         if plan_input.template_source.revision().is_some() {
-            super::older_objects::check_none_deleted(&*self.reader, &self.catalog, &output.plan, rows)
-                .await?;
+            super::older_objects::check_none_deleted(
+                &*self.services.reader,
+                &self.services.catalog,
+                &output.plan,
+                rows,
+            )
+            .await?;
         }
         Ok(Planned { loaded, output, kept })
     }
@@ -248,7 +245,7 @@ impl TemplatePlanner {
             &checked.template,
             plan_input.supplied,
             &desired,
-            &*self.catalog,
+            &*self.services.catalog,
             &prepared.plan,
         );
         prepared.notes.kept_secrets = kept.names;
@@ -262,7 +259,7 @@ impl TemplatePlanner {
         matched_rows(&PlanRequest {
             moves,
             incomplete: true,
-            ..request_from_rows(desired, rows, &self.catalog, &self.key)
+            ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
         })
     }
 
@@ -274,10 +271,12 @@ impl TemplatePlanner {
         rows: &[Row],
     ) -> Result<(), ControlError> {
         record.doc.former_ids.add_aliases(desired, rows);
-        let request =
-            PlanRequest { incomplete: true, ..request_from_rows(desired, rows, &self.catalog, &self.key) };
+        let request = PlanRequest {
+            incomplete: true,
+            ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
+        };
         let recorded = [&record.doc.interrupted_renames];
-        let aliases = find_aliases(&*self.reader, &request, &recorded, &|_| false).await?;
+        let aliases = find_aliases(&*self.services.reader, &request, &recorded, &|_| false).await?;
         aliases.add_to(desired);
         Ok(())
     }
@@ -299,7 +298,7 @@ impl TemplatePlanner {
         if let Some(record) = input.existing
             && input.template_source.revision().is_some()
         {
-            deleted = self.secrets.earlier_rows(&record.id).await?;
+            deleted = earlier_rows(&self.services, &record.id).await?;
             let mut seen: BTreeSet<_> =
                 rows.iter().filter(|row| row.is_live()).map(|row| row.id.clone()).collect();
             deleted.retain(|row| seen.insert(row.id.clone()));
@@ -314,8 +313,8 @@ impl TemplatePlanner {
             };
             input.template_source == TemplateSource::Stored && input.supplied.values.keys().any(is_used)
         };
-        keep_secrecy(desired, rows, &matched, &deleted, &*self.catalog, &self.key);
-        keep_safeguards(desired, rows, matched, &self.catalog, is_passed);
+        keep_secrecy(desired, rows, &matched, &deleted, &*self.services.catalog, &self.services.key);
+        keep_safeguards(desired, rows, matched, &self.services.catalog, is_passed);
         Ok(())
     }
 
@@ -332,7 +331,7 @@ impl TemplatePlanner {
         let mut kept = KeptSecrets::default();
         let Some(record) = input.existing else { return Ok(kept) };
         // A template that cannot be decrypted must not keep another from replacing it.
-        let template = record.template(&self.key).unwrap_or_default();
+        let template = record.template(&self.services.key).unwrap_or_default();
         let matched = self.matched(desired, rows, moves);
         let earlier = EarlierDeclarations {
             template: &template,
@@ -340,9 +339,9 @@ impl TemplatePlanner {
             rows: matched.into_iter().map(|row| row.map(|row| &rows[row])).collect(),
         };
         if input.template_source != TemplateSource::Request {
-            kept = keep_write_only(desired, &earlier, observed, &self.catalog);
+            kept = keep_write_only(desired, &earlier, observed, &self.services.catalog);
         }
-        mark_for_removal(desired, &earlier, &self.catalog)?;
+        mark_for_removal(desired, &earlier, &self.services.catalog)?;
         Ok(kept)
     }
 
@@ -361,16 +360,16 @@ impl TemplatePlanner {
             return Ok(Vec::new());
         }
         let Some(record) = input.existing else { return Ok(Vec::new()) };
-        let template = record.template(&self.key).unwrap_or_default();
+        let template = record.template(&self.services.key).unwrap_or_default();
         let matched = self.matched(desired, &prepared.rows, moves);
         let earlier = EarlierDeclarations {
             template: &template,
             declared: &record.doc.declared_properties,
             rows: matched.into_iter().map(|row| row.map(|row| &prepared.rows[row])).collect(),
         };
-        let mut warnings = kept_properties::lost_secrets(desired, &earlier, &self.catalog);
+        let mut warnings = kept_properties::lost_secrets(desired, &earlier, &self.services.catalog);
         warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
-        let kept = kept_properties::warnings(desired, &earlier, &prepared.plan, &self.catalog);
+        let kept = kept_properties::warnings(desired, &earlier, &prepared.plan, &self.services.catalog);
         warnings.extend(kept.defaults);
         if let Some(number) = input.template_source.revision()
             && !warnings.is_empty()
@@ -412,7 +411,7 @@ impl TemplatePlanner {
         let forced = options.refresh_resources.iter().map(|id| (record.id.clone(), id.as_str().into()));
         deferred.forced = forced.collect();
         // An edited output is a change too, although it has no step.
-        let stored = record.template(&self.key)?;
+        let stored = record.template(&self.services.key)?;
         let outputs = desired.stacks.iter().flat_map(|stack| &stack.outputs);
         for (_, value) in
             outputs.filter(|(name, _)| template["outputs"][&***name] != stored["outputs"][&***name])

@@ -5,9 +5,11 @@ use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
 use super::owner::claim;
 use super::saved::SavePlan;
+use super::view::load_formation;
 use crate::records::formations::FormationRecord;
 use crate::start::PlannedForma;
 use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{ErrorCode, OnFailure, Plan, ProjectId, StackId, StackKey};
 use formwork_deploy::assess::AssessRequest;
@@ -181,7 +183,7 @@ impl Formations {
         };
         let is_saved = intent != Intent::Preview;
         let existing = match &request.formation_id {
-            Some(id) => Some(self.formation_records.get(principal, id).await?),
+            Some(id) => Some(load_formation(&self.services, principal, id).await?),
             None => None,
         };
         let project = match &existing {
@@ -208,9 +210,9 @@ impl Formations {
             }
             claim(&record.doc, options)?;
         }
-        self.projects.check_project_exists(&project).await?;
+        check_project_exists(&self.services, &project).await?;
         let after_operation =
-            if is_saved { SavedAt::latest_operation(&*self.reader, &project).await? } else { 0 };
+            if is_saved { SavedAt::latest_operation(&*self.services.reader, &project).await? } else { 0 };
         let wanted = TemplateRequest {
             template: request.template,
             revision: request.revision,

@@ -31,11 +31,11 @@ impl CheckedTemplate {
 impl Templates {
     /// Checks a template statically, and returns all diagnostics at once.
     pub(crate) fn check_template(&self, input: &TemplateInput) -> (Option<Template>, Diagnostics) {
-        let document = match input.document(&self.limits) {
+        let document = match input.document(&self.services.limits) {
             Ok(document) => document,
             Err(found) => return (None, found),
         };
-        let checked = check(document, &*self.catalog);
+        let checked = check(document, &*self.services.catalog);
         let mut found = checked.found;
         if let Some(template) = &checked.template
             && let Err(cycles) = order(template)
@@ -82,7 +82,8 @@ impl Templates {
             check_required_parameters(template, supplied)?;
         }
         checked.warnings.extend(unknown_parameters(template, supplied));
-        let request = LowerRequest { template, supplied, stack, key, catalog: &*self.catalog, strict };
+        let request =
+            LowerRequest { template, supplied, stack, key, catalog: &*self.services.catalog, strict };
         lower(&request).map_err(|found| ControlError::invalid_template(&found))
     }
 }

@@ -2,6 +2,7 @@
 //! use the project's default model route, and a deploy fails if there is none.
 
 use super::Formations;
+use formwork_access::projects::project_settings;
 use formwork_core_model::{
     Action, Desired, Diagnostic, ErrorCode, Json, Path, Plan, ProjectId, Step, Tree, TypeName,
 };
@@ -16,7 +17,9 @@ impl Formations {
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let inheriting: Vec<&Step> = plan.steps.iter().filter(|step| will_inherit(step)).collect();
-        if inheriting.is_empty() || self.projects.settings(project).await?.default_model_route_id.is_some() {
+        if inheriting.is_empty()
+            || project_settings(&self.services, project).await?.default_model_route_id.is_some()
+        {
             return Ok(Vec::new());
         }
         let lacking = inheriting.into_iter().map(|step| {

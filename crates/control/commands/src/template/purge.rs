@@ -83,7 +83,7 @@ impl Formations {
     async fn formations_to_purge(&self) -> Result<Vec<PurgedFormation>, ControlError> {
         let mut found = Vec::new();
         for offset in (0..).step_by(BATCH) {
-            let page = self.reader.objects(&FormationDoc::query().page(BATCH, offset)).await?;
+            let page = self.services.reader.objects(&FormationDoc::query().page(BATCH, offset)).await?;
             let last = page.items.len() < BATCH;
             for object in page.items {
                 found.extend(self.exposed(FormationRecord::decode(object)?)?);
@@ -98,7 +98,8 @@ impl Formations {
     /// The formation's stored outputs that its template shows to be credentials; `None` if there are none.
     fn exposed(&self, record: FormationRecord) -> Result<Option<PurgedFormation>, ControlError> {
         let Some(kept) = record.doc.outputs.as_ref() else { return Ok(None) };
-        let (_, found) = self.templates.check_template(&TemplateInput::Json(record.template(&self.key)?));
+        let (_, found) =
+            self.templates.check_template(&TemplateInput::Json(record.template(&self.services.key)?));
         let outputs = credential_outputs(&found, kept);
         let busy = record.doc.pending.is_some();
         let exposed = PurgedFormation { id: record.id, name: record.doc.name, outputs, busy };

@@ -8,7 +8,7 @@
 //! A *return* deploys a revision again.
 
 use super::Formations;
-use super::history::kept;
+use super::history::{kept, open_revision, template_of_revision};
 use super::kept_properties::rules_if_keeping;
 use super::prepare::CheckedTemplate;
 use crate::records::formations::declared_properties::DeclaredProperties;
@@ -108,9 +108,9 @@ impl Formations {
         record: &FormationRecord,
         number: u64,
     ) -> Result<CheckedTemplate, ControlError> {
-        let verbatim = self.formation_records.template_of_revision(record, number).await?;
+        let verbatim = template_of_revision(&self.services, record, number).await?;
         let checked = self.templates.prepare(&TemplateInput::Json(verbatim.clone())).await?;
-        let rows = self.reader.rows(&record.id).await?;
+        let rows = self.services.reader.rows(&record.id).await?;
         let finder = RowFinder::new(record, &rows);
         let declared = self.declared_after(&finder, number).await?;
         let mut later = self.later_properties(&finder, &verbatim, &declared);
@@ -179,7 +179,7 @@ impl Formations {
             if other <= number && !has_return {
                 break;
             }
-            let (template, lineage) = self.formation_records.open_revision(record, other).await?;
+            let (template, lineage) = open_revision(&self.services, record, other).await?;
             has_return |= lineage.returned_to.is_some();
             lineage.failed.add_names_to(&mut declared);
             for (row, _, declaration) in finder.resources(&template) {
@@ -200,7 +200,7 @@ impl Formations {
     ) -> Vec<LaterProperty<'a>> {
         let mut later = Vec::new();
         for (row, label, declaration) in finder.resources(template) {
-            let Some(rules) = rules_if_keeping(row, &self.catalog) else { continue };
+            let Some(rules) = rules_if_keeping(row, &self.services.catalog) else { continue };
             let Some(own) = declaration["properties"].as_object() else { continue };
             for name in declared.get(&row.id).into_iter().flatten().filter(|name| !own.contains_key(*name)) {
                 let Some(schema) = rules.schema().property(name) else { continue };
@@ -229,7 +229,7 @@ impl Formations {
         let record = finder.record;
         let mut open: Vec<_> = later.iter_mut().collect();
         while !open.is_empty() && kept(&record.doc).contains(&number) {
-            let (template, lineage) = self.formation_records.open_revision(record, number).await?;
+            let (template, lineage) = open_revision(&self.services, record, number).await?;
             let resources: BTreeMap<_, _> = (finder.resources(&template).into_iter())
                 .map(|(row, label, declaration)| (&row.id, (label, declaration)))
                 .collect();

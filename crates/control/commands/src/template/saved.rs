@@ -4,6 +4,7 @@ use super::checks::DeployChecks;
 use super::deploy::Deploy;
 use super::owner::check_planned_for;
 use super::plan::{PLACEHOLDER_ID, rebind};
+use super::view::load_formation;
 use super::{Formations, ObservePolicy};
 use crate::records::formations::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
@@ -102,17 +103,17 @@ impl Formations {
         let own = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
             base: existing.map(|record| self.template_digest(record)).transpose()?,
-            template: seal_template(&self.key, &owner, template),
+            template: seal_template(&self.services.key, &owner, template),
             resolved_parameters: inputs.notes.resolved_parameters.clone(),
             sealed_observed: observed
-                .map(|observed| self.key.seal(&aad(hash, &OBSERVED_SLOT.into()), &observed)),
+                .map(|observed| self.services.key.seal(&aad(hash, &OBSERVED_SLOT.into()), &observed)),
             source_project: options.source.project.clone(),
             base_project: existing.and_then(|record| record.doc.source_project.clone()),
             environment: options.environment.clone(),
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
-            self.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
+            self.services.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
         };
         let saved = SavedPlan {
             hash,
@@ -120,15 +121,16 @@ impl Formations {
             plan: plan.clone(),
             slots: secrets.iter().map(|(slot, secret)| (slot.clone(), seal(slot, secret))).collect(),
             request: serde_json::to_value(Saved { inputs, own }).unwrap_or_default(),
-            created_at: self.clock.now(),
+            created_at: self.services.clock.now(),
         };
         Ok(self.store.save_plan(saved).await?)
     }
 
     /// Loads a saved plan. One of a project that the caller may not see counts as missing.
     async fn saved(&self, principal: &Principal, hash: PlanHash) -> Result<SavedPlan, ControlError> {
+        let reader = &self.services.reader;
         let saved =
-            self.reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(principal, &saved.project));
+            reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(principal, &saved.project));
         saved.ok_or_else(|| ControlError::not_found("Plan", &hash.to_string()))
     }
 
@@ -165,7 +167,7 @@ impl Formations {
             let mut plan = Arc::clone(&saved.plan);
             let mut rows = Vec::new();
             if let Some(stack) = &request.formation {
-                rows = self.reader.rows(stack).await?;
+                rows = self.services.reader.rows(stack).await?;
             } else if let Some(name) = name {
                 // Rules and requirements go by the name.
                 check_name(name)?;
@@ -244,7 +246,7 @@ impl Formations {
         stack: &StackId,
         request: &ApplyInputs,
     ) -> Result<FormationRecord, ControlError> {
-        let existing = self.formation_records.get(principal, stack).await?;
+        let existing = load_formation(&self.services, principal, stack).await?;
         self.pipeline.locks.ensure_idle(principal, &existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
@@ -305,11 +307,13 @@ impl Formations {
             let inputs = ApplyInputs::deserialize(inputs)
                 .map_err(|_| ControlError::new(ErrorCode::InternalError, "The saved plan cannot be read."))?;
             let old = match &inputs.formation {
-                Some(id) => self.formation_records.get(principal, id).await?.template(&self.key)?,
+                Some(id) => {
+                    load_formation(&self.services, principal, id).await?.template(&self.services.key)?
+                }
                 None => Json::Null,
             };
             let owner = inputs.formation.unwrap_or_else(|| StackId::from(PLACEHOLDER_ID));
-            Ok([old, open_template(&self.key, &owner, &inputs.template)?])
+            Ok([old, open_template(&self.services.key, &owner, &inputs.template)?])
         })
     }
 
@@ -385,7 +389,7 @@ impl Formations {
     ) -> Result<Permit, ControlError> {
         match &request.formation {
             Some(id) => {
-                let existing = self.formation_records.get(principal, id).await?;
+                let existing = load_formation(&self.services, principal, id).await?;
                 self.authoriser
                     .permit(principal, &existing.access_request("formations:UpdateFormation"), id.as_str())
                     .await
@@ -421,7 +425,7 @@ impl Formations {
             ..existing.doc.clone()
         };
         let record = existing.replaced_by(&doc);
-        Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record })
+        Ok(Destination { rows: self.services.reader.rows(&stack).await?, stack, record })
     }
 
     /// Gives a new formation its id and name, also in `plan`, and returns it with the write that creates its record.
@@ -442,8 +446,8 @@ impl Formations {
         let stack = StackId::from(ids::mint("form"));
         rebind(plan, &stack, &StackKey::new(saved.project.clone(), name));
         // The template was bound to the placeholder id, so encrypt it again for the real one.
-        let template = open_template(&self.key, &PLACEHOLDER_ID.into(), &request.template)?;
-        let template = seal_template(&self.key, &stack, &template);
+        let template = open_template(&self.services.key, &PLACEHOLDER_ID.into(), &request.template)?;
+        let template = seal_template(&self.services.key, &stack, &template);
         let kind = OperationKind::Create;
         let pending = PendingDeploy {
             origin: notes.origin.clone(),
@@ -459,7 +463,7 @@ impl Formations {
     }
 
     fn template_digest(&self, record: &FormationRecord) -> Result<Digest, ControlError> {
-        Ok(digest_of(&self.key, &record.template(&self.key)?))
+        Ok(digest_of(&self.services.key, &record.template(&self.services.key)?))
     }
 
     /// Decrypts one secret of a saved plan.
@@ -475,7 +479,7 @@ impl Formations {
                 "The plan's secrets cannot be decrypted with this instance key.",
             )
         };
-        let opened = self.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;
+        let opened = self.services.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;
         read_stored(&String::from_utf8_lossy(opened.expose())).map(Secret::new).map_err(|_| refused())
     }
 }

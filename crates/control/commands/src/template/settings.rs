@@ -22,7 +22,8 @@ impl Formations {
         if !authorise::may(plan_input.clearance, &record.access_request("formations:GetFormation")) {
             return Vec::new();
         }
-        let mut changes = template_settings(name, &record.template(&self.key).unwrap_or_default(), template);
+        let mut changes =
+            template_settings(name, &record.template(&self.services.key).unwrap_or_default(), template);
         // A parameter that changes no resource may still change an output.
         if preview.shown.changes.iter().all(|change| change.details.shown_action.is_unchanged())
             && let Some(old) = &record.doc.resolved_parameters

@@ -24,7 +24,7 @@ impl Templates {
         Box::pin(self.blocking.run(move || {
             // `drawable` masks what may be secret, and borrows the text if nothing is.
             let Cow::Owned(by_client) = drawable(text, &*Platform::catalog()) else { return None };
-            let by_server = drawable(text, &*self.catalog);
+            let by_server = drawable(text, &*self.services.catalog);
             (by_server != by_client.as_str()).then(|| MaskedSource {
                 by_server: SourceFile::new("", by_server),
                 by_client: SourceFile::new("", by_client),

@@ -31,7 +31,7 @@ impl Templates {
             let Some(config) = target.as_target().config() else { continue };
             let path = target.properties_path.join(&config_path());
             let declared = TargetConfig { label: target.label.as_str(), namespace, config: &config, path };
-            found.extend(misconfigured(&declared, &self.catalog.configs(namespace)));
+            found.extend(misconfigured(&declared, &self.services.catalog.configs(namespace)));
         }
         found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
         found
@@ -47,7 +47,7 @@ impl TemplatePlanner {
             let before = row.and_then(|row| row.as_target().config());
             let mut objects = rows.iter().filter_map(|row| row.current.as_ref());
             (target.as_target().config().zip(before))
-                .is_some_and(|(config, before)| changed_keys(&config, &before, &self.key).is_empty())
+                .is_some_and(|(config, before)| changed_keys(&config, &before, &self.services.key).is_empty())
                 && objects.any(|object| object.target.name.as_str() == target.label.as_str())
         };
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
@@ -72,8 +72,8 @@ impl TemplatePlanner {
             let Some(config) = target.as_target().config() else { continue };
             let Some(namespace) = target.as_target().namespace() else { continue };
             let before = TargetView::of(&object.sent).config().unwrap_or_default();
-            let mut changed = changed_keys(&config, &before, &self.key);
-            changed.retain(|key| !self.catalog.config_may_change(namespace, key));
+            let mut changed = changed_keys(&config, &before, &self.services.key);
+            changed.retain(|key| !self.services.catalog.config_may_change(namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();
         }
     }

@@ -156,8 +156,8 @@ impl Templates {
         let asked: Vec<_> =
             resources().filter(|resource| handlers == Handlers::Asked || resource.target.is_some()).collect();
         let takes_handlers = asked.iter().any(|resource| {
-            let rules = self.catalog.get(&resource.type_name);
-            self.catalog.is_outside(&resource.type_name)
+            let rules = self.services.catalog.get(&resource.type_name);
+            self.services.catalog.is_outside(&resource.type_name)
                 && rules.is_some_and(|rules| rules.capabilities().validate)
         });
         if takes_handlers && !self.may_call_handlers(principal).await? {

@@ -2,7 +2,7 @@
 
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
-use super::{Deploy, FormationRecords, FormationViews};
+use super::{Deploy, FormationViews};
 use crate::operations::{OperationView, operation_view};
 use crate::records::formations::{FormationRecord, FormationStatus, TYPE, live_link};
 use crate::records::selection;
@@ -16,6 +16,7 @@ use formwork_identity::Principal;
 use formwork_platform::page_where;
 use formwork_services::error::ControlError;
 use formwork_services::request::input::TemplateInput;
+use formwork_services::services::Services;
 use formwork_store_core::{ListQuery, Page, StoredObject, UniqueKey};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -73,18 +74,20 @@ fn rows_to_show(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
     rows
 }
 
-impl FormationRecords {
-    /// The record of a formation that is not deleted.
-    pub async fn get(&self, principal: &Principal, id: &StackId) -> Result<FormationRecord, ControlError> {
-        let missing = || ControlError::not_found("Formation", id.as_str());
-        let object = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
-        let record = FormationRecord::decode(object.ok_or_else(missing)?)?;
-        if record.doc.status == FormationStatus::Deleted || !authorise::sees(principal, &record.project) {
-            return Err(missing());
-        }
-        selection::check_formation_environment(principal, &record)?;
-        Ok(record)
+/// The record of a formation that is not deleted.
+pub async fn load_formation(
+    services: &Services,
+    principal: &Principal,
+    id: &StackId,
+) -> Result<FormationRecord, ControlError> {
+    let missing = || ControlError::not_found("Formation", id.as_str());
+    let object = services.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
+    let record = FormationRecord::decode(object.ok_or_else(missing)?)?;
+    if record.doc.status == FormationStatus::Deleted || !authorise::sees(principal, &record.project) {
+        return Err(missing());
     }
+    selection::check_formation_environment(principal, &record)?;
+    Ok(record)
 }
 
 impl FormationViews {
@@ -98,11 +101,11 @@ impl FormationViews {
         id: &'a StackId,
     ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             let question = record.access_request("formations:GetFormation");
             authorise::check_allowed(principal, &question)?;
             self.authoriser.audit_read(principal, &question, id.as_str()).await?;
-            let rows = self.reader.rows(id).await?;
+            let rows = self.services.reader.rows(id).await?;
             self.view(record, Some(rows))
         })
     }
@@ -117,8 +120,8 @@ impl FormationViews {
         deploy: &'a Deploy,
     ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, &deploy.formation).await?;
-            let rows = self.reader.rows(&deploy.formation).await?;
+            let record = load_formation(&self.services, principal, &deploy.formation).await?;
+            let rows = self.services.reader.rows(&deploy.formation).await?;
             self.view(record, Some(rows))
         })
     }
@@ -167,9 +170,10 @@ impl FormationViews {
                         .is_none_or(|record| selection::lists_formation(principal, &record))
             };
             let page = if principal.is_unlimited() && principal.via.selection.is_none() {
-                self.reader.objects(&query).await?
+                self.services.reader.objects(&query).await?
             } else {
-                page_where(&*self.reader, query, |object| Ok(may_get(object) && is_selected(object))).await?
+                page_where(&*self.services.reader, query, |object| Ok(may_get(object) && is_selected(object)))
+                    .await?
             };
             let items =
                 page.items.into_iter().map(|object| self.view(FormationRecord::decode(object)?, None));
@@ -201,7 +205,7 @@ impl FormationViews {
                 return Ok(None);
             }
             let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
-            let Some(object) = self.reader.find_object(Some(&project), TYPE, &key).await? else {
+            let Some(object) = self.services.reader.find_object(Some(&project), TYPE, &key).await? else {
                 return Ok(None);
             };
             let record = FormationRecord::decode(object)?;
@@ -223,12 +227,12 @@ impl FormationViews {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<OperationView>, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             authorise::check_allowed(principal, &record.access_request("formations:ListFormationEvents"))?;
-            let page = self.reader.operations(id, limit, offset).await?;
+            let page = self.services.reader.operations(id, limit, offset).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for record in page.items {
-                items.push(operation_view(&*self.reader, &self.secrets, principal, record).await?);
+                items.push(operation_view(&*self.services.reader, &self.services, principal, record).await?);
             }
             Ok(Page { items, total: page.total })
         })
@@ -261,7 +265,7 @@ impl FormationViews {
         if let Some(readable) = self.masked_templates.get(&record.id, record.original.version()) {
             return Ok(readable);
         }
-        let (template, found) = self.check_and_mask(record.template(&self.key)?);
+        let (template, found) = self.check_and_mask(record.template(&self.services.key)?);
         let outputs = record.doc.outputs.as_ref();
         let credentials = outputs.map(|outputs| credential_outputs(&found, outputs)).unwrap_or_default();
         let readable = Arc::new(MaskedTemplate { template: Arc::new(template), credentials });
@@ -279,7 +283,8 @@ impl FormationViews {
     /// A stored template with its declared credentials masked, and its diagnostics.
     fn check_and_mask(&self, template: Json) -> (Json, Diagnostics) {
         let (template, found) = self.templates.check_template(&TemplateInput::Json(template));
-        let masked = template.map_or(Json::Null, |template| template.credentials_masked(&*self.catalog));
+        let masked =
+            template.map_or(Json::Null, |template| template.credentials_masked(&*self.services.catalog));
         (masked, found)
     }
 }

@@ -10,20 +10,22 @@ use super::object_blame::Sought;
 use formwork_access::authorise;
 use formwork_access::operations::{follows, may_see_values};
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::state::objects::{entry_of, find_shown_objects, objects_of};
 use formwork_commands::state::{StateEntry, entry, find_row};
 use formwork_commands::template::Formations;
+use formwork_commands::template::view::load_formation;
 use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, mask, same, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Purpose};
-use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift, describe_drift, recorded_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::shared::history::{
     Creation, HistorySubject, Line, PropertyEntry, Provenance, leaves, member, read_entry,
 };
-use formwork_deploy::shared::secrets::later_secrets::Moment;
+use formwork_deploy::shared::secrets::later_secrets::{Moment, secrets_since};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -127,9 +129,9 @@ impl History {
             let mut rows = self.rows_like(principal, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
             let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, &project, stack));
-            let inner = find_shown_objects(&query.address, &rows, &self.catalog, &may_plan)?;
+            let inner = find_shown_objects(&query.address, &rows, &self.services.catalog, &may_plan)?;
             let ((stack, row), resource) = if let Some(inner) = inner {
-                (inner.group, entry_of(&inner, may_plan(&inner.group.0), &self.catalog)?)
+                (inner.group, entry_of(&inner, may_plan(&inner.group.0), &self.services.catalog)?)
             } else {
                 let listed = find_row(&query.address, &rows)?;
                 (listed, entry(listed))
@@ -140,7 +142,7 @@ impl History {
                 may_plan(stack).then(|| Effect::Stack(stack.clone()))
             } else {
                 // As in the state, a formation's properties need the permission to plan it.
-                let record = self.formation_records.get(principal, &row.stack).await?;
+                let record = load_formation(&self.services, principal, &row.stack).await?;
                 authorise::check_allowed(
                     principal,
                     &Formations::planning(&record.project, Some(&record.id)),
@@ -165,7 +167,7 @@ impl History {
             }
             let mut objects = Vec::new();
             if inner_address.is_none() && effect.is_some() {
-                let all = objects_of(row, &self.catalog);
+                let all = objects_of(row, &self.services.catalog);
                 let sought = all.iter().map(|object| Sought::new(&object.address, None)).collect();
                 let causes = search().inner_causes(&project, sought).await?;
                 for (object, cause) in all.into_iter().zip(causes) {
@@ -197,7 +199,7 @@ impl History {
                 Some(effect) if query.live => {
                     self.live_drift(principal, &project, effect, row, &rows).await?
                 }
-                Some(_) => self.pipeline.drift.recorded_drift(row),
+                Some(_) => recorded_drift(&self.services, row),
                 None => None,
             };
             if !is_live {
@@ -224,7 +226,8 @@ impl History {
             causes.iter().filter_map(|(_, cause)| cause.as_ref()).filter(|cause| cause.before.is_some());
         let Some(oldest) = changes.min_by_key(|cause| cause.number) else { return Ok(()) };
         let secrets =
-            self.secrets.since(std::slice::from_ref(&row.stack), Moment::of(&oldest.record)).await?;
+            secrets_since(&self.services, std::slice::from_ref(&row.stack), Moment::of(&oldest.record))
+                .await?;
         let places = secrets.of_row(&row.id);
         for (path, cause) in causes {
             secrets.conceal_change(
@@ -249,18 +252,18 @@ impl History {
         let clearance =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
         let unread = |reason: &str| {
-            self.pipeline.drift.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
+            describe_drift(&self.services, row, DriftFound::Unreadable(reason.to_owned()), &[])
         };
-        if self.reader.lease(&row.stack).await?.is_some() {
+        if self.services.reader.lease(&row.stack).await?.is_some() {
             return Ok(unread("an operation is changing its stack"));
         }
-        if self.stacks.reaped(project).await?.hides(row) {
+        if reaped_targets(&self.services, project).await?.hides(row) {
             return Ok(unread("its target was reaped"));
         }
         let mut all: Vec<Row> =
             listed.iter().map(|(_, other)| other).filter(|other| other.stack == row.stack).cloned().collect();
         if is_forma_stack(&row.stack) {
-            all.extend(self.reader.rows(&target_stack(project)).await?);
+            all.extend(self.services.reader.rows(&target_stack(project)).await?);
         }
         let rows = std::slice::from_ref(row);
         let observed: BTreeMap<_, Observation> =
@@ -466,7 +469,7 @@ impl BlameSearch<'_> {
         key: &HistoryKey,
         before: &mut Option<u64>,
     ) -> Result<Option<Vec<FoundEntry>>, ControlError> {
-        let batch = self.history.reader.history(key, *before, BATCH).await?;
+        let batch = self.history.services.reader.history(key, *before, BATCH).await?;
         *before = batch.last().map(|last| last.number).or(*before);
         Ok(if batch.is_empty() { None } else { Some(batch) })
     }
@@ -482,7 +485,7 @@ impl BlameSearch<'_> {
         }
         if !self.outcomes.contains_key(&record.id) {
             let mut succeeded = BTreeSet::new();
-            for event in self.history.reader.events(&record.id, 0, usize::MAX).await? {
+            for event in self.history.services.reader.events(&record.id, 0, usize::MAX).await? {
                 let Some(subject) = event.subject.filter(|subject| subject.row == self.row.id) else {
                     continue;
                 };

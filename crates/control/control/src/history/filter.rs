@@ -6,6 +6,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::{LIST, PLAN, stack_request};
 use formwork_commands::operations::{CommandList, CommandQuery};
 use formwork_commands::records::selection::{SelectedOperations, covers_formation};
+use formwork_commands::records::stacks::visible_stacks;
 use formwork_commands::state::objects::find_shown_objects;
 use formwork_commands::state::{ListedRow, find_row};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
@@ -53,7 +54,8 @@ impl History {
         Box::pin(async move {
             let project = authorise::project_of(principal, asked.project_id.as_ref())?;
             let query = formwork_commands::operations::Operations::command_query(principal, asked)?;
-            let selected = SelectedOperations::load(&*self.reader, principal, &project, &query).await?;
+            let selected =
+                SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
             let stack = filter.stack.as_deref();
             let (rows, mut trail) = match &filter.resource {
                 Some(name) => self.rows_named(principal, &project, stack, name).await?,
@@ -111,13 +113,14 @@ impl History {
         rows: &[Row],
         before: Option<u64>,
     ) -> Result<Vec<NumberedOperation>, ControlError> {
+        let reader = &self.services.reader;
         if keys.is_empty() {
-            return Ok(self.reader.latest_operations(project, before, BATCH).await?);
+            return Ok(reader.latest_operations(project, before, BATCH).await?);
         }
         let mut merged = BTreeMap::new();
         for key in keys {
             merged.extend(
-                self.reader
+                reader
                     .history(key, before, BATCH)
                     .await?
                     .into_iter()
@@ -148,7 +151,7 @@ impl History {
         let mut distinct = rows.clone();
         distinct.dedup_by_key(|listed| address(listed));
         let may_plan = |stack: &str| authorise::may(principal, &stack_request(PLAN, project, stack));
-        let (wanted, trail) = match find_shown_objects(name, &distinct, &self.catalog, &may_plan)? {
+        let (wanted, trail) = match find_shown_objects(name, &distinct, &self.services.catalog, &may_plan)? {
             Some(named) => {
                 named.check_visible(may_plan(&named.group.0))?;
                 (address(named.group), Some(ObjectTrail::new(named.address)))
@@ -167,7 +170,7 @@ impl History {
         stack: Option<&str>,
         name: &str,
     ) -> Result<Vec<ListedRow>, ControlError> {
-        let visible = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+        let visible = visible_stacks(&self.services, principal, project, &Query::default(), "stack").await?;
         let mut stacks: BTreeMap<StackId, String> =
             visible.into_iter().map(|record| (record.id, record.doc.label)).collect();
         // A destroyed stack has no record, but its rows remain.
@@ -176,7 +179,9 @@ impl History {
         {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
-        for record in formwork_commands::records::formations::live_formations(&*self.reader, project).await? {
+        for record in
+            formwork_commands::records::formations::live_formations(&*self.services.reader, project).await?
+        {
             if authorise::may(principal, &record.access_request("formations:GetFormation"))
                 && covers_formation(principal, &record, &[])?
             {
@@ -191,7 +196,7 @@ impl History {
         // The stacks that the name begins with come first. The others are read only if those have no match.
         for group in [named, others] {
             for (id, label) in group {
-                all.extend(self.reader.rows(&id).await?.into_iter().map(|row| (label.clone(), row)));
+                all.extend(self.services.reader.rows(&id).await?.into_iter().map(|row| (label.clone(), row)));
             }
             if all.iter().any(|(_, row)| {
                 name.strip_suffix(row.label.as_str()).is_some_and(|prefix| prefix.ends_with('/'))

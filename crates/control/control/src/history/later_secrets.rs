@@ -5,7 +5,7 @@ use formwork_commands::records::stacks::secret_outputs::secret_output_names;
 use formwork_commands::start::PlannedForma;
 use formwork_core_model::{OperationRecord, Path, StackId, is_target_stack, mask};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment};
+use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment, secrets_since};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ impl History {
                 );
             }
         }
-        let outputs = secret_output_names(&*self.reader, &record.stacks).await?;
+        let outputs = secret_output_names(&*self.services.reader, &record.stacks).await?;
         for setting in planned.settings.iter_mut().filter(|setting| setting.kind == "output") {
             for value in [&mut setting.before, &mut setting.after].into_iter().flatten() {
                 if outputs.contains(&setting.name) || !secrets.paths_in(value, &Path::root(), &[]).is_empty()
@@ -62,7 +62,7 @@ impl History {
             let key = HistorySubject::About(&project).key();
             let mut before = None;
             while open.iter().any(|operation| !operation.undecided.is_empty()) {
-                let batch = self.reader.history(&key, before, BATCH).await?;
+                let batch = self.services.reader.history(&key, before, BATCH).await?;
                 let Some(last) = batch.last() else { break };
                 before = Some(last.number);
                 for entry in batch {
@@ -88,7 +88,7 @@ impl History {
         let records = || operations.iter().map(|operation| operation.record);
         let Some(oldest) = records().min_by_key(|record| record.started_at) else { return Ok(()) };
         let stacks: Vec<StackId> = records().flat_map(|record| record.stacks.clone()).collect();
-        let secrets = self.secrets.since(&stacks, Moment::of(oldest)).await?;
+        let secrets = secrets_since(&self.services, &stacks, Moment::of(oldest)).await?;
         for ShownOperation { about, dropped, .. } in operations {
             for (_, value) in about.variables.iter_mut().filter(|(name, _)| dropped.contains(*name)) {
                 if !secrets.paths_in(value, &Path::root(), &[]).is_empty() {

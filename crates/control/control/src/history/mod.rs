@@ -14,49 +14,33 @@ pub use filter::HistoryFilter;
 
 use formwork_access::operations::may_see_values;
 use formwork_commands::operations::Operations;
-use formwork_commands::records::FormaStacks;
 use formwork_commands::start::PlannedForma;
-use formwork_commands::template::FormationRecords;
 use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
 use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::shared::secrets::later_secrets::{Scan, SecretHistory};
+use formwork_deploy::shared::secrets::later_secrets::Scan;
+use formwork_deploy::shared::secrets::later_secrets::plans::conceal_plan;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// Shows who changed what, and when.
 pub struct History {
-    reader: Arc<dyn Reader>,
+    services: Arc<Services>,
     operations: Arc<Operations>,
-    stacks: Arc<FormaStacks>,
-    formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<formwork_services::types::catalog::TypeCatalog>,
-    secrets: SecretHistory,
 }
 
 impl History {
     pub(crate) fn new(
-        services: &Services,
+        services: &Arc<Services>,
         operations: &Arc<Operations>,
-        stacks: &Arc<FormaStacks>,
-        formation_records: &Arc<FormationRecords>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
-        Self {
-            reader: services.reader.clone(),
-            operations: operations.clone(),
-            stacks: stacks.clone(),
-            formation_records: formation_records.clone(),
-            pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-            secrets: SecretHistory::new(services),
-        }
+        Self { services: services.clone(), operations: operations.clone(), pipeline: pipeline.clone() }
     }
 
     /// The circumstances of an operation that the principal may follow; `None` if they are not recorded. The
@@ -82,10 +66,11 @@ impl History {
         records: &'a [&'a OperationRecord],
     ) -> BoxFuture<'a, Result<Vec<Option<Provenance>>, ControlError>> {
         Box::pin(async move {
+            let reader = &self.services.reader;
             let mut all = Vec::with_capacity(records.len());
             for record in records {
                 let body =
-                    self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
+                    reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
                 let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
                 if let Some(found) = found.as_mut()
                     && !may_see_values(principal, record)
@@ -112,8 +97,8 @@ impl History {
         record: &'a OperationRecord,
     ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
         Box::pin(async move {
-            let body =
-                self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
+            let reader = &self.services.reader;
+            let body = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
             Ok(body.and_then(|body| read_entry::<Provenance>(body).ok()?.emergency))
         })
     }
@@ -129,16 +114,16 @@ impl History {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
+            let reader = &self.services.reader;
             let record = self.operations.record(principal, id).await?;
             if !may_see_values(principal, &record) {
                 let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
                 return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
             let mut plan =
-                self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
-            let secrets = self.secrets.conceal_plan(&mut Scan::default(), &record, &mut plan).await?;
-            let settings =
-                self.reader.history_of(id, &HistorySubject::Settings(&record.project).key()).await?;
+                reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
+            let secrets = conceal_plan(&self.services, &mut Scan::default(), &record, &mut plan).await?;
+            let settings = reader.history_of(id, &HistorySubject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
             // The plan does not have the properties of an unchanged resource.

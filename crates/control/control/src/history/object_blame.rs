@@ -6,6 +6,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::shared::history::{HistorySubject, Line, member};
 use formwork_deploy::shared::secrets::later_secrets::Scan;
+use formwork_deploy::shared::secrets::later_secrets::plans::conceal_plan;
 use formwork_services::error::ControlError;
 use std::collections::HashMap;
 
@@ -98,8 +99,8 @@ impl BlameSearch<'_> {
             if self.precedes_gap(&record).await? {
                 break;
             }
-            let Some(mut plan) = history.reader.plan(&record.id).await? else { break };
-            history.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
+            let Some(mut plan) = history.services.reader.plan(&record.id).await? else { break };
+            conceal_plan(&history.services, &mut scan, &record, &mut plan).await?;
             for step in history.steps_of(&record.id, &plan, row).await? {
                 let has_succeeded = self.took_effect(&record, step.id).await?;
                 let is_origin = step.brings_unlisted_objects();
@@ -126,7 +127,7 @@ impl BlameSearch<'_> {
     /// Whether a later operation on its stacks was pruned, which may have superseded its changes. Pruning removes the
     /// `Earlier` entries of older operations. Those of old releases never had any entry.
     async fn precedes_gap(&self, record: &OperationRecord) -> Result<bool, ControlError> {
-        let reader = &self.history.reader;
+        let reader = &self.history.services.reader;
         let stack = &self.row.stack;
         if !record.stacks.contains(stack) {
             return Ok(false);

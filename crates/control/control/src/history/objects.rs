@@ -64,7 +64,8 @@ impl History {
         row: &Row,
     ) -> Result<Vec<&'p Step>, ControlError> {
         // A plan does not have the id of a row that it creates, and the row may have been renamed since.
-        let entry = self.reader.history_of(operation, &HistorySubject::Created(&row.id).key()).await?;
+        let entry =
+            self.services.reader.history_of(operation, &HistorySubject::Created(&row.id).key()).await?;
         let creation: Option<Creation> = entry.map(read_entry).transpose()?;
         let created = creation.and_then(|creation| plan.step(creation.step));
         let is_own = |step: &Step| match (&step.row, created) {
@@ -84,7 +85,7 @@ impl History {
         rows: &[Row],
         trail: &mut ObjectTrail,
     ) -> Result<bool, ControlError> {
-        let Some(plan) = self.reader.plan(operation).await? else { return Ok(false) };
+        let Some(plan) = self.services.reader.plan(operation).await? else { return Ok(false) };
         let mut is_changed = false;
         for row in rows {
             for step in self.steps_of(operation, &plan, row).await? {

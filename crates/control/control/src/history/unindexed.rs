@@ -35,14 +35,14 @@ impl History {
         let key = HistoryKey::of_unindexed(project);
         let mut found = Vec::new();
         loop {
-            let batch = self.reader.history(&key, before, BATCH).await?;
+            let batch = self.services.reader.history(&key, before, BATCH).await?;
             let Some(last) = batch.last() else { return Ok(found) };
             before = Some(last.number);
             for entry in batch {
                 let shares_stack =
                     |record: &OperationRecord| rows.iter().any(|row| record.stacks.contains(&row.stack));
                 let Some(record) = entry.operation.ok().filter(shares_stack) else { continue };
-                let Some(plan) = self.reader.plan(&record.id).await? else { continue };
+                let Some(plan) = self.services.reader.plan(&record.id).await? else { continue };
                 let own = plan
                     .steps
                     .iter()

@@ -1,20 +1,21 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
 use formwork_access::authorise;
-use formwork_access::projects::ProjectRecords;
-use formwork_background::watched_stacks::{StackRef, WatchedStacks};
+use formwork_access::projects::check_project_exists;
+use formwork_background::watched_stacks::{StackRef, watched_stacks};
 use formwork_commands::formae::Formae;
 use formwork_commands::planning::FormaPlanner;
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
+use formwork_commands::records::stacks::known_stack;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
-use formwork_commands::template::FormationRecords;
+use formwork_commands::template::view::load_formation;
 use formwork_core_model::{
     Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,
 };
 use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::observe::drift::computed::computed_changes;
 use formwork_deploy::observe::drift::patches::{add_patches, patches_of};
-use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::observe::drift::{DriftFound, ResourceDrift, describe_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::Share;
@@ -25,7 +26,6 @@ use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -104,34 +104,18 @@ fn is_unread(resource: &ResourceDrift) -> bool {
 
 /// Reads objects from their providers and reports their drift.
 pub struct DriftReports {
-    projects: Arc<ProjectRecords>,
-    formation_records: Arc<FormationRecords>,
-    stacks: Arc<FormaStacks>,
-    watched: Arc<WatchedStacks>,
+    services: Arc<Services>,
     planner: Arc<FormaPlanner>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
 }
 
 impl DriftReports {
     pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
-        formation_records: &Arc<FormationRecords>,
-        stacks: &Arc<FormaStacks>,
-        watched: &Arc<WatchedStacks>,
+        services: &Arc<Services>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
-        Self {
-            projects: projects.clone(),
-            formation_records: formation_records.clone(),
-            stacks: stacks.clone(),
-            watched: watched.clone(),
-            planner: planner.clone(),
-            reader: services.reader.clone(),
-            pipeline: pipeline.clone(),
-        }
+        Self { services: services.clone(), planner: planner.clone(), pipeline: pipeline.clone() }
     }
 
     /// Reads the objects of a stack and reports their drift, by the rule that plans use. Requires permission to
@@ -166,7 +150,7 @@ impl DriftReports {
                 .authoriser
                 .authorise(principal, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
-            let stack = self.stacks.known_stack(&project, label).await?;
+            let stack = known_stack(&self.services, &project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
             formwork_commands::records::selection::check_stack_environment(clearance, &record.doc)?;
             self.drift_of(clearance, &project, &stack.id, label, source).await
@@ -184,7 +168,7 @@ impl DriftReports {
         id: &'a StackId,
     ) -> BoxFuture<'a, Result<FormationDrift, ControlError>> {
         Box::pin(async move {
-            let record = self.formation_records.get(principal, id).await?;
+            let record = load_formation(&self.services, principal, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
             let clearance = &self
                 .pipeline
@@ -213,11 +197,11 @@ impl DriftReports {
     ) -> BoxFuture<'a, Result<ProjectDrift, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let mut stacks = self.watched.looked_at(principal, &project, &Query::default()).await?;
+            let mut stacks = watched_stacks(&self.services, principal, &project, &Query::default()).await?;
             if stacks.is_empty() {
                 // An empty report would tell a caller who may see nothing that there is no drift.
                 authorise::check_allowed(principal, &Formae::planning_formae(&project))?;
-                self.projects.check_project_exists(&project).await?;
+                check_project_exists(&self.services, &project).await?;
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();
@@ -255,11 +239,11 @@ impl DriftReports {
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
         // Objects on a reaped target are not read. They are reported as unreadable below.
-        let reaped = self.stacks.reaped(project).await?;
+        let reaped = reaped_targets(&self.services, project).await?;
         let hidden: Vec<Row> = rows.extract_if(.., |row| reaped.hides(row)).collect();
         let mut all = rows.clone();
         if is_forma_stack(id) {
-            all.extend(self.reader.rows(&target_stack(project)).await?);
+            all.extend(self.services.reader.rows(&target_stack(project)).await?);
         }
         let mut observed = self.pipeline.observer.observe(clearance, project, &rows, &all).await?;
         for row in
@@ -286,7 +270,7 @@ impl DriftReports {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
         let computed_in =
-            |row: &Row| self.pipeline.drift.computed_changes(row, observed.get(&row.id)?, drift.get(&row.id));
+            |row: &Row| computed_changes(&self.services, row, observed.get(&row.id)?, drift.get(&row.id));
         let mut computed: Vec<_> = rows.iter().filter_map(computed_in).collect();
         if is_forma_stack(id) {
             self.add_patched(&rows, &mut drift).await?;
@@ -308,9 +292,9 @@ impl DriftReports {
         let mut behind = Vec::new();
         let mut source_file = None;
         if is_forma_stack(id)
-            && let Some(record) = self.stacks.known_stack(project, name).await?.record
+            && let Some(record) = known_stack(&self.services, project, name).await?.record
         {
-            let changed = Upstreams::new(&self.stacks, project).changed(&record.doc, &rows).await?;
+            let changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
             behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(clearance, project)));
             source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);
         }
@@ -334,12 +318,12 @@ impl DriftReports {
     ) -> Result<(), ControlError> {
         for row in rows {
             let Some((mark, patched)) = patches_of(row) else { continue };
-            let Some(empty) = self.pipeline.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])
+            let Some(empty) = describe_drift(&self.services, row, DriftFound::Changed(Vec::new()), &[])
             else {
                 continue;
             };
             let found = drift.entry(row.id.clone()).or_insert(empty);
-            add_patches(&*self.reader, row, &mark, patched, found).await?;
+            add_patches(&*self.services.reader, row, &mark, patched, found).await?;
         }
         Ok(())
     }
@@ -347,7 +331,7 @@ impl DriftReports {
     /// The stored resources of a stack. Fails while an operation holds it.
     async fn idle_rows(&self, principal: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
         self.pipeline.locks.ensure_idle(principal, stack).await?;
-        Ok(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?)
+        Ok(progress::during(Phase::LoadingState, self.services.reader.rows(stack)).await?)
     }
 
     /// Adds when each resource was last applied, and where it was declared then.
@@ -360,13 +344,14 @@ impl DriftReports {
             .iter_mut()
             .map(|drift| ((drift.resource_type.clone(), drift.logical_id.clone()), drift))
             .collect();
-        let total = self.reader.operations(stack, 1, 0).await?.total;
-        let latest = self.reader.operations(stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
+        let total = self.services.reader.operations(stack, 1, 0).await?.total;
+        let latest =
+            self.services.reader.operations(stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
         for operation in latest.iter().rev().filter(|record| record.status == OperationStatus::Succeeded) {
             if open.is_empty() {
                 break;
             }
-            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
+            let Some(plan) = self.services.reader.plan_outline(&operation.id).await? else { continue };
             for step in plan.steps.iter().filter(|step| step.stack == *stack && step.action != Action::NoOp) {
                 let key = (step.type_name.clone(), step.label.to_string());
                 let Some(resource) = open.get_mut(&key) else { continue };

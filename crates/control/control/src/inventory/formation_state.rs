@@ -34,7 +34,7 @@ impl Inventory {
             let object = if may_plan { row.current.as_ref() } else { None };
             Ok(vec![StateEntry {
                 properties: object.map(|object| object.sent.masked()),
-                attributes: object.map(|object| shown_attributes(object, &self.catalog)),
+                attributes: object.map(|object| shown_attributes(object, &self.services.catalog)),
                 ..entry(listed)
             }])
         })

@@ -3,7 +3,7 @@
 //! The graph is read from a plan that creates everything.
 
 use formwork_access::authorise;
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::check_project_exists;
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
 use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
@@ -14,8 +14,6 @@ use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -88,24 +86,13 @@ impl From<EdgeKind> for FormaEdgeKind {
 
 /// Builds the dependency graph of a forma.
 pub struct FormaGraphs {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     planner: Arc<FormaPlanner>,
-    reader: Arc<dyn Reader>,
-    catalog: Arc<TypeCatalog>,
 }
 
 impl FormaGraphs {
-    pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
-        planner: &Arc<FormaPlanner>,
-    ) -> Self {
-        Self {
-            projects: projects.clone(),
-            planner: planner.clone(),
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-        }
+    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
+        Self { services: services.clone(), planner: planner.clone() }
     }
 
     /// Builds the dependency graph of a forma. Anything that the forma refers to but does not declare must
@@ -122,17 +109,19 @@ impl FormaGraphs {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             let mut desired = desired(
                 forma,
                 &DesireRequest {
                     project: &project,
                     mode: Mode::Reconcile,
                     on_failure: OnFailure::Continue,
-                    catalog: &*self.catalog,
+                    catalog: &*self.services.catalog,
                 },
             );
-            clearance.authorise_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
+            clearance
+                .authorise_declared(&desired, &self.services.reader.rows(&target_stack(&project)).await?)
+                .await?;
             // No object is read, so an imported resource is drawn like a new one.
             for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
                 resource.import = None;
@@ -153,12 +142,12 @@ impl FormaGraphs {
         let targets = target_stack(&desired.project);
         let mut rows = Vec::new();
         for id in referred(desired).values().filter(|id| **id != targets) {
-            rows.extend(self.reader.rows(id).await?);
+            rows.extend(self.services.reader.rows(id).await?);
         }
         let declared = desired.stacks.iter().filter(|stack| stack.id == targets);
         let declared: BTreeSet<_> =
             declared.flat_map(|stack| &stack.resources).map(|target| &target.label).collect();
-        let known = self.reader.rows(&targets).await?;
+        let known = self.services.reader.rows(&targets).await?;
         rows.extend(known.into_iter().filter(|row| !declared.contains(&row.label)));
         Ok(rows)
     }

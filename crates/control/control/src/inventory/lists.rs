@@ -4,14 +4,15 @@ use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_background::health::TargetHealth;
-use formwork_commands::records::stacks::StackRecord;
-use formwork_commands::records::stacks::policies::label_of;
-use formwork_commands::records::unmanaged::{UnmanagedDoc, found_id};
+use formwork_commands::records::reaped::reaped_targets;
+use formwork_commands::records::stacks::policies::{label_of, named_policies};
+use formwork_commands::records::stacks::{StackRecord, visible_stacks};
+use formwork_commands::records::unmanaged::{UnmanagedDoc, found_docs, found_id};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
-use formwork_deploy::observe::drift::ResourceDrift;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::drift::{ResourceDrift, synced_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_forma_model::PolicyView;
 use formwork_forma_model::extract::UNMANAGED;
@@ -179,13 +180,13 @@ impl Inventory {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &STACKS)?;
-            let reaped = self.stacks.reaped(&project).await?;
+            let reaped = reaped_targets(&self.services, &project).await?;
             let mut stacks = Vec::new();
-            for record in self.stacks.visible_stacks(principal, &project, &query, "label").await? {
+            for record in visible_stacks(&self.services, principal, &project, &query, "label").await? {
                 if !query.passes(&record) {
                     continue;
                 }
-                let rows = self.reader.rows(&record.id).await?;
+                let rows = self.services.reader.rows(&record.id).await?;
                 let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
                 // Hide a stack whose only resources are on reaped targets.
                 if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
@@ -217,11 +218,11 @@ impl Inventory {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-            let reaped = self.stacks.reaped(&project).await?;
+            let reaped = reaped_targets(&self.services, &project).await?;
             let mut resources = Vec::new();
-            for record in self.stacks.visible_stacks(principal, &project, &query, "stack").await? {
+            for record in visible_stacks(&self.services, principal, &project, &query, "stack").await? {
                 let stack = &record.doc.label;
-                let mut rows = self.reader.rows(&record.id).await?;
+                let mut rows = self.services.reader.rows(&record.id).await?;
                 rows.retain(|row| {
                     row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack, row })
                 });
@@ -252,11 +253,11 @@ impl Inventory {
         if rows.is_empty() || !authorise::may(principal, &stack_request(PLAN, project, label)) {
             return Ok(resources);
         }
-        let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+        let known = KnownDrift::load(&*self.services.reader, &stack.id).await?;
         for (resource, row) in resources.iter_mut().zip(rows) {
             let observed = row.current.as_ref().and_then(|object| object.observed.as_ref());
             resource.read_at = observed.map(|(_, at)| *at).max(known.gone_since(row));
-            resource.drift = self.pipeline.drift.synced_drift(row, &known);
+            resource.drift = synced_drift(&self.services, row, &known);
         }
         let shown = resources.iter_mut().filter_map(|resource| resource.drift.as_mut()).collect();
         self.pipeline
@@ -292,8 +293,12 @@ impl Inventory {
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(principal, project).await?;
         unlisted.extend(
-            formwork_commands::records::selection::targets_of_others(&*self.reader, principal, project)
-                .await?,
+            formwork_commands::records::selection::targets_of_others(
+                &*self.services.reader,
+                principal,
+                project,
+            )
+            .await?,
         );
         Ok(unlisted)
     }
@@ -311,7 +316,7 @@ impl Inventory {
         }
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         let closed = self.unlisted_targets(principal, project).await?;
-        for doc in self.stacks.found_docs(project).await? {
+        for doc in found_docs(&self.services, project).await? {
             if !closed.contains(doc.target.as_str())
                 && query.passes(&doc)
                 && doc.is_unmanaged(project, &mut scopes).await?
@@ -338,7 +343,7 @@ impl Inventory {
             authorise::check_allowed(principal, &stack_request("stacks:ListStacks", &project, "*"))?;
             let closed = self.unlisted_targets(principal, &project).await?;
             let mut targets = Vec::new();
-            for row in self.reader.rows(&target_stack(&project)).await? {
+            for row in self.services.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };
                 if closed.contains(row.label.as_str()) {
                     continue;
@@ -376,9 +381,10 @@ impl Inventory {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &POLICIES)?;
             // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
-            let stacks = self.stacks.visible_stacks(principal, &project, &Query::default(), "stack").await?;
+            let stacks =
+                visible_stacks(&self.services, principal, &project, &Query::default(), "stack").await?;
             // A policy that no visible stack uses is shown only to callers who list all stacks.
-            let mut named = self.stacks.named_policies(&project).await?;
+            let mut named = named_policies(&self.services, &project).await?;
             if principal.via.selection.is_some()
                 || !authorise::may(principal, &stack_request("stacks:ListStacks", &project, "*"))
             {

@@ -1,15 +1,14 @@
 //! Answers the lookups of a forma that is being evaluated.
 
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_access::projects::ProjectRecords;
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_commands::planning::FormaPlanner;
-use formwork_commands::planning::lookups::{
-    DataLookups, LookUp, OutputLookups, WantedOutputs, failed, too_early,
-};
-use formwork_commands::records::FormaStacks;
+use formwork_commands::planning::lookups::outputs::{formation_outputs, read_outputs};
+use formwork_commands::planning::lookups::{DataLookups, LookUp, WantedOutputs, failed, too_early};
 use formwork_commands::records::formations::FormationStatus;
-use formwork_commands::records::stacks::root_states::ImportedRoots;
+use formwork_commands::records::lookups::recorded_answers;
+use formwork_commands::records::stacks::root_states::find_imported_root;
 use formwork_commands::template::FormationViews;
 use formwork_core_model::ProjectId;
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
@@ -24,31 +23,23 @@ use std::sync::Arc;
 
 /// Reads data sources, and the outputs of stacks and formations, without their secrets.
 pub struct Lookups {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     formations: Arc<FormationViews>,
-    stacks: Arc<FormaStacks>,
     data: DataLookups,
-    outputs: OutputLookups,
-    roots: ImportedRoots,
     pipeline: Arc<Pipeline>,
 }
 
 impl Lookups {
     pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
         formations: &Arc<FormationViews>,
-        stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             formations: formations.clone(),
-            stacks: stacks.clone(),
-            data: DataLookups::new(services, stacks, planner, pipeline),
-            outputs: OutputLookups::new(services, stacks),
-            roots: ImportedRoots::new(services),
+            data: DataLookups::new(services, planner, pipeline),
             pipeline: pipeline.clone(),
         }
     }
@@ -66,13 +57,13 @@ impl Lookups {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let clearance =
                 &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Plan).await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::serves_sources(&request.name) => {
                     self.data.read_capabilities(clearance, &project, request).await
                 }
                 LookupKind::Data => self.data.read_data(clearance, &project, request).await,
-                LookupKind::Stack => self.outputs.read_outputs(clearance, &project, request).await,
+                LookupKind::Stack => read_outputs(&self.services, clearance, &project, request).await,
                 LookupKind::Formation => self.read_formation(clearance, &project, request).await,
             }
         })
@@ -115,7 +106,7 @@ impl Lookups {
                     }
                 }
             }
-            self.stacks.recorded_answers(clearance, &project, &question).await
+            recorded_answers(&self.services, clearance, &project, &question).await
         })
     }
 
@@ -135,7 +126,7 @@ impl Lookups {
             let project = authorise::project_of(principal, project)?;
             let purpose = if is_destroy { Purpose::Destroy } else { Purpose::Plan };
             let clearance = self.pipeline.authoriser.authorise_lookup(principal, &project, purpose).await?;
-            self.roots.find(&clearance, &project, question).await
+            find_imported_root(&self.services, &clearance, &project, question).await
         })
     }
 
@@ -155,6 +146,6 @@ impl Lookups {
             let why = "its last deploy has not succeeded, so they may be incomplete";
             return Err(failed(&wanted.asked, why, "wait for the deploy, or repeat it"));
         }
-        self.outputs.formation_outputs(wanted, formation.outputs.unwrap_or_else(|| serde_json::json!({})))
+        formation_outputs(&self.services, wanted, formation.outputs.unwrap_or_else(|| serde_json::json!({})))
     }
 }

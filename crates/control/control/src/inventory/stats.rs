@@ -5,6 +5,8 @@ use crate::inventory::InventoryQuery;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_commands::records::formations::live_formations;
+use formwork_commands::records::reaped::reaped_targets;
+use formwork_commands::records::stacks::visible_stacks;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
@@ -49,9 +51,9 @@ impl Inventory {
             for target in self.targets(principal, &InventoryQuery { project_id, query: None }).await? {
                 *stats.targets.entry(target.health.state.name()).or_default() += 1;
             }
-            let reaped = self.stacks.reaped(&project).await?;
-            for stack in self.stacks.visible_stacks(principal, &project, &all, "stack").await? {
-                let mut rows = self.reader.rows(&stack.id).await?;
+            let reaped = reaped_targets(&self.services, &project).await?;
+            for stack in visible_stacks(&self.services, principal, &project, &all, "stack").await? {
+                let mut rows = self.services.reader.rows(&stack.id).await?;
                 stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
                 rows.retain(|row| row.is_live() && !reaped.hides(row));
                 stats.stacks += u64::from(!rows.is_empty());
@@ -81,8 +83,8 @@ impl Inventory {
             let project = authorise::project_of(principal, project_id.as_ref())?;
             authorise::check_allowed(principal, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut rows = self.pipeline.locator.rows_of(&project).await?;
-            for formation in live_formations(&*self.reader, &project).await? {
-                rows.extend(self.reader.rows(&formation.id).await?);
+            for formation in live_formations(&*self.services.reader, &project).await? {
+                rows.extend(self.services.reader.rows(&formation.id).await?);
             }
             let mut stacks: BTreeMap<StackId, Vec<Row>> = BTreeMap::new();
             for row in rows.into_iter().filter(Row::is_live) {

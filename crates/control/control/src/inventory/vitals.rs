@@ -2,18 +2,16 @@
 
 use formwork_access::actors::system_principal;
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_access::projects::ProjectRecords;
-use formwork_background::watched_stacks::WatchedStacks;
-use formwork_commands::records::FormaStacks;
-use formwork_core_model::{ProjectId, Row};
-use formwork_engine::{Clock, WaitsFor};
+use formwork_access::projects::project_ids;
+use formwork_background::watched_stacks::readable_watched_stacks;
+use formwork_commands::records::reaped::reaped_targets;
+use formwork_core_model::Row;
+use formwork_engine::WaitsFor;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::services::engine::RunningOperations;
-use formwork_services::services::tally::{Census, DriftChecks, Tally};
-use formwork_store_core::Reader;
+use formwork_services::services::tally::{Census, DriftChecks};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,33 +43,12 @@ pub struct Vitals {
 
 /// Collects the figures for the metrics endpoint.
 pub struct Monitoring {
-    projects: Arc<ProjectRecords>,
-    stacks: Arc<FormaStacks>,
-    watched: Arc<WatchedStacks>,
-    reader: Arc<dyn Reader>,
-    runs: RunningOperations,
-    clock: Arc<dyn Clock>,
-    default_project: ProjectId,
-    tally: Arc<Tally>,
+    services: Arc<Services>,
 }
 
 impl Monitoring {
-    pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
-        stacks: &Arc<FormaStacks>,
-        watched: &Arc<WatchedStacks>,
-    ) -> Self {
-        Self {
-            projects: projects.clone(),
-            stacks: stacks.clone(),
-            watched: watched.clone(),
-            reader: services.reader.clone(),
-            runs: services.runs.clone(),
-            clock: services.clock.clone(),
-            default_project: services.default_project.clone(),
-            tally: services.tally.clone(),
-        }
+    pub(crate) fn new(services: &Arc<Services>) -> Self {
+        Self { services: services.clone() }
     }
 
     /// The state of the instance. It covers all projects, so the permission is checked in the operator's own
@@ -81,15 +58,15 @@ impl Monitoring {
     /// `FORBIDDEN`; store failures.
     pub fn vitals<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
         Box::pin(async move {
-            let project = &self.default_project;
+            let project = &self.services.default_project;
             authorise::check_allowed(
                 principal,
                 &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")),
             )?;
             let census = self.census().await?;
-            let open = self.reader.open_operations().await?;
-            let running = self.runs.running();
-            let now = self.clock.now();
+            let open = self.services.reader.open_operations().await?;
+            let running = self.services.runs.running();
+            let now = self.services.clock.now();
             let ages = open
                 .iter()
                 .filter_map(|operation| Some(now.since(operation.record.as_ref().ok()?.started_at)));
@@ -106,25 +83,25 @@ impl Monitoring {
                     .count(),
                 oldest: Duration::from_millis(ages.max().unwrap_or_default()),
                 census,
-                checks: self.tally.checks(),
+                checks: self.services.tally.checks(),
             })
         })
     }
 
     /// Counts the managed and the drifted resources of all projects, or returns the cached counts.
     async fn census(&self) -> Result<Census, ControlError> {
-        let mut last = self.tally.census.lock().await;
+        let mut last = self.services.tally.census.lock().await;
         let began = Instant::now();
         if let Some((census, _)) = last.filter(|(_, until)| began < *until) {
             return Ok(census);
         }
         let mut census = Census::default();
-        for project in self.projects.ids().await? {
+        for project in project_ids(&self.services).await? {
             let principal = system_principal("agent:metrics", &project);
-            let reaped = self.stacks.reaped(&project).await?;
+            let reaped = reaped_targets(&self.services, &project).await?;
             let counts = |row: &&Row| !row.is_target() && !reaped.hides(row);
-            for stack in self.watched.readable(&principal, &project).await? {
-                let rows = self.reader.rows(&stack.id).await?;
+            for stack in readable_watched_stacks(&self.services, &principal, &project).await? {
+                let rows = self.services.reader.rows(&stack.id).await?;
                 for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {
                     census.managed += 1;
                     census.drifted += usize::from(object.drifted_since.is_some());

@@ -24,7 +24,7 @@ impl Resources {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             for id in ids {
-                let Some(object) = self.reader.object(id).await? else { continue };
+                let Some(object) = self.services.reader.object(id).await? else { continue };
                 // Skip an object that no guarded stack has.
                 if self.pipeline.approvals.guardian_of(principal, &object).await?.is_none() {
                     continue;
@@ -67,7 +67,8 @@ impl Resources {
         let approvals = &self.pipeline.approvals;
         let mut stacks = BTreeSet::new();
         for (id, stack) in approvals.guarded_objects(project).await? {
-            let object = self.reader.object(&id).await?.filter(|object| object.type_name == "project_price");
+            let object =
+                self.services.reader.object(&id).await?.filter(|object| object.type_name == "project_price");
             let Some(guarded) = object.as_ref().map(shown_properties) else { continue };
             if prices.iter().any(|price| ["provider", "model"].iter().all(|key| price[*key] == guarded[*key]))
             {

@@ -3,6 +3,7 @@
 use super::Resources;
 use super::resources::{caller, named_project, within};
 use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::check_project_exists;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
@@ -31,7 +32,7 @@ impl Resources {
             let request =
                 AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
             let permit = self.authoriser.permit(principal, &request, "").await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             let platform = self.platform_for_create(permit, "", Json::Null, &project);
             Ok(platform.rest_upload(&caller(principal), &project, body).await?)
         })
@@ -88,7 +89,7 @@ impl Resources {
         Box::pin(async move {
             let request = Self::pricing(project);
             let permit = self.authoriser.permit(principal, &request, project.as_str()).await?;
-            self.projects.check_project_exists(project).await?;
+            check_project_exists(&self.services, project).await?;
             self.check_prices_need_no_approval(principal, &request.action, project, &prices).await?;
             let detail = serde_json::json!({ "prices": prices.len() });
             let platform = self.platform_for_create(permit, project.as_str(), detail, project);

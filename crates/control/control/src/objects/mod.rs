@@ -12,42 +12,35 @@ pub use projects::Projects;
 pub(crate) use projects::default_project;
 
 use formwork_access::Authoriser;
-use formwork_access::projects::ProjectRecords;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_platform::Platform;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::Store;
 use std::sync::Arc;
 
 /// Reads and writes platform resources directly, outside any deploy.
 pub struct Resources {
-    projects: Arc<ProjectRecords>,
-    default_project: formwork_core_model::ProjectId,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
     platform: Arc<Platform>,
-    catalog: Arc<TypeCatalog>,
 }
 
 impl Resources {
     pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        platform: &Arc<Platform>,
         authoriser: &Arc<Authoriser>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
-            default_project: services.default_project.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
+            store: store.clone(),
             pipeline: pipeline.clone(),
-            platform: services.platform.clone(),
-            catalog: services.catalog.clone(),
+            platform: platform.clone(),
         }
     }
 }

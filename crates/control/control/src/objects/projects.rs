@@ -3,10 +3,11 @@
 //! A *project* is a tenant of the server.
 
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_access::projects::{Project, ProjectDoc, ProjectRecords, TYPE, all, missing};
+use formwork_access::projects::{
+    Project, ProjectDoc, TYPE, all, check_project_exists, load_project, missing, project_ids,
+};
 use formwork_access::{Authoriser, membership};
 use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId};
-use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
 use formwork_platform::{Platform, ProjectChange};
@@ -14,9 +15,8 @@ use formwork_services::error::ControlError;
 use formwork_services::records::ids;
 use formwork_services::request::input::check_name;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Record as _, Store, UniqueKey,
+    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Record as _, Store, UniqueKey,
 };
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -26,36 +26,29 @@ const DEFAULT: &str = "default";
 
 /// Creates, lists, updates and deletes projects.
 pub struct Projects {
-    records: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
     platform: Arc<Platform>,
-    catalog: Arc<TypeCatalog>,
-    clock: Arc<dyn Clock>,
-    default_project: ProjectId,
 }
 
 impl Projects {
     /// The project of a request that names none.
     pub fn default_id(&self) -> &ProjectId {
-        &self.default_project
+        &self.services.default_project
     }
 
     pub(crate) fn new(
-        services: &Services,
-        records: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        platform: &Arc<Platform>,
         authoriser: &Arc<Authoriser>,
     ) -> Self {
         Self {
-            records: records.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            platform: services.platform.clone(),
-            catalog: services.catalog.clone(),
-            clock: services.clock.clone(),
-            default_project: services.default_project.clone(),
+            store: store.clone(),
+            platform: platform.clone(),
         }
     }
 
@@ -92,13 +85,13 @@ impl Projects {
     ) -> BoxFuture<'a, Result<Page<Project>, ControlError>> {
         Box::pin(async move {
             if principal.is_unlimited() && principal.scope.is_none() {
-                let page = self.reader.objects(&all(limit, offset)).await?;
+                let page = self.services.reader.objects(&all(limit, offset)).await?;
                 let items = page.items.into_iter().map(Project::of).collect::<Result<_, _>>()?;
                 return Ok(Page { items, total: page.total });
             }
             let candidates = match &principal.scope {
                 Some(scope) => vec![scope.clone()],
-                None => self.records.ids().await?,
+                None => project_ids(&self.services).await?,
             };
             let sees = |id: &ProjectId| {
                 ["projects:ListProjects", "projects:GetProject"]
@@ -108,7 +101,7 @@ impl Projects {
             let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
             let mut items = Vec::new();
             for id in seen.iter().skip(offset).take(limit) {
-                items.extend(self.reader.object(id.as_str()).await?.map(Project::of).transpose()?);
+                items.extend(self.services.reader.object(id.as_str()).await?.map(Project::of).transpose()?);
             }
             Ok(Page { items, total: seen.len() })
         })
@@ -127,7 +120,7 @@ impl Projects {
             let request = project_request("projects:GetProject", id);
             self.authoriser.audit_read(principal, &request, id.as_str()).await?;
             if may_read(principal, &request.action, id) {
-                self.records.get(id).await
+                load_project(&self.services, id).await
             } else {
                 Err(missing(id))
             }
@@ -147,11 +140,11 @@ impl Projects {
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
             let permit = self.authoriser.permit(principal, &Self::updating(id), id.as_str()).await?;
-            self.records.check_project_exists(id).await?;
+            check_project_exists(&self.services, id).await?;
             let change = ProjectChange::parse(body)?;
             if let Some(name) = change.name() {
                 check_name(name)?;
-                if self.default_project == *id && name != DEFAULT {
+                if self.services.default_project == *id && name != DEFAULT {
                     return Err(ControlError::validation(
                         "The default project cannot be renamed: it serves requests that name no project.",
                     ));
@@ -165,7 +158,7 @@ impl Projects {
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
-            self.records.get(id).await
+            load_project(&self.services, id).await
         })
     }
 
@@ -180,7 +173,7 @@ impl Projects {
     /// # Errors
     /// The store fails.
     pub fn purge_expired_content(&self) -> BoxFuture<'_, Result<usize, ControlError>> {
-        Box::pin(async move { Ok(self.platform.purge_expired_content(self.clock.now()).await?) })
+        Box::pin(async move { Ok(self.platform.purge_expired_content(self.services.clock.now()).await?) })
     }
 
     /// Deletes an empty project, and the tokens that are confined to it. Admins only.
@@ -197,15 +190,15 @@ impl Projects {
                 .authoriser
                 .permit(principal, &project_request("projects:DeleteProject", id).for_admins(), id.as_str())
                 .await?;
-            let name = self.records.get(id).await?.name;
-            if self.default_project == *id {
+            let name = load_project(&self.services, id).await?.name;
+            if self.services.default_project == *id {
                 return Err(ControlError::new(
                     ErrorCode::DefaultProjectProtected,
                     "The default project cannot be deleted: it serves requests that name no project.",
                 ));
             }
             let project = id.clone();
-            let types: Vec<String> = self.catalog.names().iter().map(ToString::to_string).collect();
+            let types: Vec<String> = self.services.catalog.names().iter().map(ToString::to_string).collect();
             let record = permit.record(id.as_str(), serde_json::json!({ "name": name }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // Every create checks in its own transaction that the project exists, so none can slip in
@@ -243,9 +236,10 @@ impl Projects {
     ) -> BoxFuture<'a, Result<ProjectId, ControlError>> {
         Box::pin(async move {
             check_name(given)?;
-            let is_id = self.reader.object(given).await?.is_some_and(|object| object.type_name == TYPE);
+            let is_id =
+                self.services.reader.object(given).await?.is_some_and(|object| object.type_name == TYPE);
             let key = UniqueKey { key: "name".to_owned(), value: given.to_owned() };
-            let named = if is_id { None } else { self.reader.find_object(None, TYPE, &key).await? };
+            let named = if is_id { None } else { self.services.reader.find_object(None, TYPE, &key).await? };
             let named = named.map(|object| ProjectId::from(object.id));
             Ok(named.filter(|id| membership::is_member(principal, id)).unwrap_or_else(|| given.into()))
         })
@@ -266,7 +260,7 @@ impl Projects {
                 return Ok(());
             };
             if membership::is_member(principal, id) {
-                self.records.check_project_exists(id).await
+                check_project_exists(&self.services, id).await
             } else {
                 Err(missing(id))
             }

@@ -5,6 +5,7 @@
 use super::Resources;
 use formwork_access::actions::{Access, Target, Verb};
 use formwork_access::authorise::{self, AccessRequest, Permit, forbidden};
+use formwork_access::projects::check_project_exists;
 use formwork_access::write_check::{CheckedObject, WriteCheck};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_iam::Srn;
@@ -52,12 +53,12 @@ impl Resources {
             let is_loose_key = type_name.as_str() == formwork_platform::ApiKeyRecord::TYPE
                 && principal.scope.is_none()
                 && principal.default_project.is_none();
-            let named = named.or_else(|| is_loose_key.then(|| self.default_project.clone()));
+            let named = named.or_else(|| is_loose_key.then(|| self.services.default_project.clone()));
             let project = self.home(principal, type_name, named.as_ref(), &access).await?;
             let request = access.writing(principal, Verb::Create, project.as_ref(), Target::New(&body))?;
             let permit = self.authoriser.permit(principal, &request, "").await?;
             if let Some(project) = &project {
-                self.projects.check_project_exists(project).await?;
+                check_project_exists(&self.services, project).await?;
             }
             self.check_inline_tools(principal, type_name, project.as_ref(), &body).await?;
             let owner = self.authoriser.owner_of_new_key(principal, type_name, &body).await?;
@@ -115,7 +116,8 @@ impl Resources {
     ) -> Result<Option<ProjectId>, ControlError> {
         let Some((owner, property)) = Platform::owner(type_name) else { return Ok(None) };
         let Some(id) = body[&property].as_str() else { return Ok(None) };
-        let found = self.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
+        let found =
+            self.services.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
         let Some(project) = found.and_then(|object| object.project) else { return Ok(None) };
         let request =
             self.access(type_name)?.writing(principal, Verb::Create, Some(&project), Target::New(body))?;
@@ -453,7 +455,7 @@ impl Resources {
         type_name: &TypeName,
         id: &str,
     ) -> Result<StoredObject, ControlError> {
-        let found = self.reader.object(id).await?;
+        let found = self.services.reader.object(id).await?;
         let in_reach = found.filter(|object| object.type_name == type_name.as_str()).filter(|object| {
             object.project.as_ref().is_none_or(|project| authorise::sees(principal, project))
         });
@@ -502,7 +504,7 @@ impl Resources {
         let about = CheckedObject {
             principal: principal.clone(),
             object: object.clone(),
-            catalog: Arc::clone(&self.catalog),
+            catalog: Arc::clone(&self.services.catalog),
         };
         let decided = WriteCheck { record: record.clone(), made_in: None, about: Some(about) };
         AuditedPlatform { platform: self.platform.accompanied(Arc::new(decided)), record }
@@ -526,7 +528,7 @@ impl Resources {
 
     /// The actions and resource names of a type.
     pub(crate) fn access(&self, type_name: &TypeName) -> Result<Access, ControlError> {
-        Access::of(&self.catalog, type_name)
+        Access::of(&self.services.catalog, type_name)
     }
 }
 

@@ -4,7 +4,7 @@ use super::{Overview, VisibleStack};
 use formwork_access::authorise;
 use formwork_commands::state::{ListedRow, find_row};
 use formwork_core_model::{ProjectId, RowId, RowStatus};
-use formwork_deploy::observe::drift::DriftFound;
+use formwork_deploy::observe::drift::{DriftFound, stored_drift};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -83,7 +83,7 @@ impl Overview {
                 }
                 let Some(known) = self.known_drift(stack).await? else { continue };
                 for (_, row) in rows.iter().filter(|(_, row)| row.stack == stack.id) {
-                    if let Some(found) = self.pipeline.drift.stored_drift(row, &known) {
+                    if let Some(found) = stored_drift(&self.services, row, &known) {
                         drift.insert(row.id.clone(), found.found);
                     }
                 }
@@ -102,7 +102,7 @@ impl Overview {
     ) -> Result<Vec<ListedRow>, ControlError> {
         let centre = find_row(address, &rows)?.clone();
         let id = &centre.1.id;
-        let inbound = self.reader.inbound(&stack.id).await?;
+        let inbound = self.services.reader.inbound(&stack.id).await?;
         let referrers = inbound.iter().filter(|(_, referred)| referred == id).map(|(from, _)| from);
         let mut missing: BTreeSet<&RowId> = referrers.chain(&centre.1.references).collect();
         let mut others = visible.iter().filter(|other| other.id != stack.id);

@@ -11,8 +11,8 @@ pub use stacks::{StackFilter, StackStatus, StackSummary};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
 use formwork_commands::operations::Operations;
-use formwork_commands::records::FormaStacks;
 use formwork_commands::records::formations::live_names;
+use formwork_commands::records::stacks::visible_stacks;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::pipeline::Pipeline;
@@ -21,8 +21,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{KeyRange, Reader, STACK_LABEL_KEY, STACK_TYPE, UseFilter};
+use formwork_store_core::{KeyRange, STACK_LABEL_KEY, STACK_TYPE, UseFilter};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -58,27 +57,18 @@ pub struct StackNames {
 
 /// Summarises the stacks, the resources and the references of a project.
 pub struct Overview {
-    reader: Arc<dyn Reader>,
-    stacks: Arc<FormaStacks>,
+    services: Arc<Services>,
     operations: Arc<Operations>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
 }
 
 impl Overview {
     pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
+        services: &Arc<Services>,
         operations: &Arc<Operations>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
-        Self {
-            reader: services.reader.clone(),
-            stacks: stacks.clone(),
-            operations: operations.clone(),
-            pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-        }
+        Self { services: services.clone(), operations: operations.clone(), pipeline: pipeline.clone() }
     }
 
     /// The stacks and formations that the principal may see, by name, and the types of their resources. No row is read.
@@ -94,7 +84,7 @@ impl Overview {
             let project = authorise::project_of(principal, project)?;
             let stacks = self.visible(principal, &project, None).await?;
             let filter = UseFilter::Stacks(stacks.iter().map(|stack| stack.id.clone()).collect());
-            let mut uses = self.reader.target_uses(&project, filter).await?;
+            let mut uses = self.services.reader.target_uses(&project, filter).await?;
             uses.retain(|used| !used.is_unknown());
             Ok(StackNames { stacks, types: uses.into_iter().map(|used| used.at.type_name).collect() })
         })
@@ -113,7 +103,7 @@ impl Overview {
             labels = KeyRange { from: name.to_owned(), limit: 1, ..labels };
         }
         let mut all = Vec::new();
-        for (name, id) in self.reader.key_range(labels).await? {
+        for (name, id) in self.services.reader.key_range(labels).await? {
             let may = |action| authorise::may(principal, &stack_request(action, project, &name));
             if may(LIST) {
                 all.push(VisibleStack { id: id.into(), is_formation: false, may_plan: may(PLAN), name });
@@ -121,11 +111,12 @@ impl Overview {
         }
         // Only the records show the environment that a command line has selected.
         if principal.via.selection.is_some() {
-            let selected = self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await?;
+            let selected =
+                visible_stacks(&self.services, principal, project, &Query::default(), "stack").await?;
             let selected: BTreeSet<StackId> = selected.into_iter().map(|record| record.id).collect();
             all.retain(|stack| selected.contains(&stack.id));
         }
-        for (name, id) in self.reader.key_range(live_names(project)).await? {
+        for (name, id) in self.services.reader.key_range(live_names(project)).await? {
             let srn = Srn::new(project, FORMATION_SRN_TYPE, &id);
             let may = |action| authorise::may(principal, &AccessRequest::new(action, project, srn.clone()));
             if may("formations:GetFormation") {
@@ -140,7 +131,7 @@ impl Overview {
 
     /// The live rows of a stack, sorted by label and type.
     async fn live_rows(&self, stack: &VisibleStack) -> Result<Vec<Row>, ControlError> {
-        let mut rows = self.reader.rows(&stack.id).await?;
+        let mut rows = self.services.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         rows.sort_unstable_by(|a, b| (&a.label, &a.type_name, &a.id).cmp(&(&b.label, &b.type_name, &b.id)));
         Ok(rows)
@@ -151,6 +142,6 @@ impl Overview {
         if !stack.may_plan {
             return Ok(None);
         }
-        Ok(Some(KnownDrift::load(&*self.reader, &stack.id).await?))
+        Ok(Some(KnownDrift::load(&*self.services.reader, &stack.id).await?))
     }
 }

@@ -5,7 +5,7 @@ use formwork_access::authorise;
 use formwork_commands::state::objects::objects_of;
 use formwork_commands::state::{StateEntry, entry};
 use formwork_core_model::{NativeId, ProjectId};
-use formwork_deploy::observe::drift::ResourceDrift;
+use formwork_deploy::observe::drift::{ResourceDrift, stored_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -65,11 +65,11 @@ impl Overview {
                 for row in self.live_rows(&stack).await? {
                     let listed = (stack.name.clone(), row);
                     let whole_drift = LazyCell::new(|| {
-                        known.as_ref().and_then(|known| self.pipeline.drift.stored_drift(&listed.1, known))
+                        known.as_ref().and_then(|known| stored_drift(&self.services, &listed.1, known))
                     });
                     let mut entries = vec![(entry(&listed), None)];
                     if filter.objects && stack.may_plan {
-                        for object in objects_of(&listed.1, &self.catalog) {
+                        for object in objects_of(&listed.1, &self.services.catalog) {
                             entries.push((object.entry_in(entry(&listed)), Some(object.address)));
                         }
                     }

@@ -6,11 +6,13 @@ use formwork_access::authorise;
 use formwork_access::operations::follows;
 use formwork_commands::operations::{CommandState, CommandView};
 use formwork_commands::records::formations::{FormationRecord, live_formations};
+use formwork_commands::records::stacks::guests::policies_in;
 use formwork_commands::records::stacks::{StackDoc, StackRecord, expiry};
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::drift::stored_drift;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::{HistoryKey, Page, Record as _, StackFacet, UseFilter};
@@ -165,11 +167,11 @@ impl Overview {
         project: &ProjectId,
         environment: &str,
     ) -> Result<BTreeSet<StackId>, ControlError> {
-        let mut formations = live_formations(&*self.reader, project).await?;
+        let mut formations = live_formations(&*self.services.reader, project).await?;
         formations.retain(|record| {
             record.doc.environment.as_ref().is_some_and(|own| own.to_string() == environment)
         });
-        let mut members = StackFacet::Environment(environment).ids(&*self.reader, project).await?;
+        let mut members = StackFacet::Environment(environment).ids(&*self.services.reader, project).await?;
         members.extend(formations.into_iter().map(|record| record.id));
         Ok(members)
     }
@@ -181,19 +183,19 @@ impl Overview {
         project: &ProjectId,
         stacks: &[VisibleStack],
     ) -> Result<Vec<StackSummary>, ControlError> {
-        let required = Requirements::load(&*self.reader, project).await?;
-        let named = self.stacks.policies_in(project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
+        let named = policies_in(&self.services, project).await?;
         let last = self.last_operations(principal, project, stacks).await?;
         let commands = self.commands_of(&last).await?;
-        let mut upstreams = Upstreams::new(&self.stacks, project);
+        let mut upstreams = Upstreams::new(&self.services, project);
         let mut summaries = Vec::new();
         for batch in self.batches(project, stacks).await? {
             let ids: Vec<StackId> = batch.iter().map(|stack| stack.id.clone()).collect();
             let names: Vec<String> = ids.iter().map(ToString::to_string).collect();
-            let mut records = self.reader.objects_by_id(&names).await?;
+            let mut records = self.services.reader.objects_by_id(&names).await?;
             let mut rows =
-                self.reader.rows_of_stacks(&ids).await?.into_iter().filter(Row::is_live).peekable();
-            let known = KnownDrift::load_several(&*self.reader, &ids).await?;
+                self.services.reader.rows_of_stacks(&ids).await?.into_iter().filter(Row::is_live).peekable();
+            let known = KnownDrift::load_several(&*self.services.reader, &ids).await?;
             for (stack, known) in batch.iter().zip(known) {
                 let rows: Vec<Row> =
                     std::iter::from_fn(|| rows.next_if(|row| row.stack == stack.id)).collect();
@@ -211,7 +213,7 @@ impl Overview {
                     behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(principal, project)));
                 }
                 let drifted =
-                    || rows.iter().filter_map(|row| self.pipeline.drift.stored_drift(row, &known)).count();
+                    || rows.iter().filter_map(|row| stored_drift(&self.services, row, &known)).count();
                 let expiry = (record.as_ref())
                     .filter(|record| !record.doc.policies_paused)
                     .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
@@ -241,7 +243,7 @@ impl Overview {
     ) -> Result<Vec<&'s [VisibleStack]>, ControlError> {
         let filter = UseFilter::Stacks(stacks.iter().map(|stack| stack.id.clone()).collect());
         let mut sizes: BTreeMap<StackId, usize> = BTreeMap::new();
-        for used in self.reader.target_uses(project, filter).await? {
+        for used in self.services.reader.target_uses(project, filter).await? {
             *sizes.entry(used.stack).or_default() += used.rows;
         }
         let mut held = 0;
@@ -265,7 +267,7 @@ impl Overview {
     ) -> Result<BTreeMap<StackId, OperationRecord>, ControlError> {
         let keys: Vec<HistoryKey> =
             stacks.iter().map(|stack| HistoryKey::of_stack(project, &stack.name)).collect();
-        let newest = self.reader.newest_operations(&keys).await?;
+        let newest = self.services.reader.newest_operations(&keys).await?;
         let mut found = BTreeMap::new();
         for (stack, key) in stacks.iter().zip(&keys) {
             let fits =
@@ -273,7 +275,7 @@ impl Overview {
             // The latest one is nearly always the answer.
             let mut last = newest.get(key).filter(|record| fits(record)).cloned();
             if last.is_none() {
-                let entries = self.reader.history(key, None, MAX_SEARCHED).await?;
+                let entries = self.services.reader.history(key, None, MAX_SEARCHED).await?;
                 last = entries.into_iter().filter_map(|entry| entry.operation.ok()).find(fits);
             }
             found.extend(last.map(|record| (stack.id.clone(), record)));

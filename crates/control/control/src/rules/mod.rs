@@ -11,13 +11,11 @@ use formwork_access::{Authoriser, projects};
 use formwork_core_model::{Diagnostic, Json, ProjectId, sha256_hex};
 use formwork_deploy::assess::rules::{MAX_RULES, StoredRule, StoredRules};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_deploy::shared::secrets::later_secrets::SecretHistory;
-use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{AuditRecord, DomainTx, Reader, Store};
+use formwork_store_core::{AuditRecord, DomainTx, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,23 +27,24 @@ const TEST: &str = "rules:TestRule";
 
 /// Manages and tests rules.
 pub struct Rules {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
     authoriser: Arc<Authoriser>,
     pipeline: Arc<Pipeline>,
-    secrets: SecretHistory,
 }
 
 impl Rules {
-    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, pipeline: &Arc<Pipeline>) -> Self {
+    pub(crate) fn new(
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
+        authoriser: &Arc<Authoriser>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
         Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            clock: services.clock.clone(),
+            services: services.clone(),
+            store: store.clone(),
             authoriser: authoriser.clone(),
             pipeline: pipeline.clone(),
-            secrets: SecretHistory::new(services),
         }
     }
 
@@ -61,8 +60,8 @@ impl Rules {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             authorise::check_allowed(principal, &request(LIST, &project, "*"))?;
-            projects::check_project_known(&*self.reader, principal, &project).await?;
-            Ok(StoredRules::load(&*self.reader, &project).await?.rules)
+            projects::check_project_known(&*self.services.reader, principal, &project).await?;
+            Ok(StoredRules::load(&*self.services.reader, &project).await?.rules)
         })
     }
 
@@ -92,9 +91,9 @@ impl Rules {
                 description: settings.description,
                 rejects: settings.rejects,
                 stored_by: principal.actor.to_string(),
-                stored_at: self.clock.now(),
+                stored_at: self.services.clock.now(),
             };
-            let mut stored = StoredRules::load(&*self.reader, &project).await?;
+            let mut stored = StoredRules::load(&*self.services.reader, &project).await?;
             stored.rules.insert(name.to_owned(), rule.clone());
             if stored.rules.len() > MAX_RULES {
                 return Err(ControlError::validation(format!(
@@ -121,7 +120,7 @@ impl Rules {
                 .authoriser
                 .permit(principal, &request(DELETE, &project, name).for_admins(), name)
                 .await?;
-            let mut stored = StoredRules::load(&*self.reader, &project).await?;
+            let mut stored = StoredRules::load(&*self.services.reader, &project).await?;
             let old = stored.rules.remove(name).ok_or_else(|| ControlError::not_found("Rule", name))?;
             let detail = serde_json::json!({ "sha256": sha256_hex(old.source.as_bytes()) });
             self.commit(stored, permit.record(name, detail)).await

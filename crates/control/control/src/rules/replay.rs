@@ -6,6 +6,7 @@ use formwork_access::operations::{may_see_values, stacks_of};
 use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::secrets::later_secrets::Scan;
+use formwork_deploy::shared::secrets::later_secrets::plans::conceal_plan;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
@@ -88,7 +89,7 @@ impl Rules {
             let mut circumstances = self.pipeline.rules.circumstances(&project).await?;
             let mut scan = Scan::default();
             loop {
-                let batch = self.reader.latest_operations(&project, before, BATCH).await?;
+                let batch = self.services.reader.latest_operations(&project, before, BATCH).await?;
                 let Some((last, _)) = batch.last() else { return Ok(replay) };
                 before = Some(*last);
                 // A damaged record does not say who may see it.
@@ -98,10 +99,10 @@ impl Rules {
                         return Ok(Replay { more: true, ..replay });
                     }
                     let began = Instant::now();
-                    match self.reader.plan(&record.id).await? {
+                    match self.services.reader.plan(&record.id).await? {
                         Some(mut plan) => {
                             // A rule can quote any value in its message.
-                            self.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
+                            conceal_plan(&self.services, &mut scan, &record, &mut plan).await?;
                             let about = self.provenance(&record).await?;
                             circumstances.selected_environment = about.report.environment;
                             circumstances.is_emergency = about.emergency.is_some();
@@ -122,7 +123,8 @@ impl Rules {
 
     /// How an operation was started; empty if that is not recorded, or damaged.
     async fn provenance(&self, record: &OperationRecord) -> Result<Provenance, ControlError> {
-        let entry = self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
+        let reader = &self.services.reader;
+        let entry = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
         Ok(entry.and_then(|entry| read_entry(entry).ok()).unwrap_or_default())
     }
 }

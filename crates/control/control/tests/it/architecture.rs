@@ -132,6 +132,17 @@ fn one_file_starts_operations() {
 }
 
 #[test]
+fn planning_has_no_handle_that_writes() {
+    let sources = sources_of("services");
+    let context =
+        sources.iter().find(|source| source.path == "services/src/services/mod.rs").expect("mod.rs");
+    for handle in ["Engine", "Store", "Platform"] {
+        assert!(words(&context.text).all(|word| word != handle), "`Services` has the `{handle}`");
+    }
+    assert_eq!(files_with("commands/src/planning/", "dyn Store"), [""; 0]);
+}
+
+#[test]
 fn exported_functions_return_boxed_futures() {
     assert_eq!(files_with("control/", "pub async fn"), [""; 0]);
     assert_eq!(files_with("access/src/sign_on/", "pub async fn"), [""; 0]);

@@ -71,7 +71,7 @@ impl Approvals {
         if caller.is_unlimited() || !matches!(doc.status, ReviewStatus::Approved | ReviewStatus::Applied) {
             return Ok(applier);
         }
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         let mandate =
             Mandate { caller, record, approvers: self.approvers_of(record).await?, required: &required };
         // Without a requirement it takes one other person, so that nobody gains a stack by approving their own plan.
@@ -90,7 +90,9 @@ impl Approvals {
         let resource = |type_name: &str, name: &str| SrnPattern::of(project.as_str(), type_name, name);
         let mut names = doc.stacks.clone();
         names.extend(doc.affected.iter().cloned());
-        names.extend(self.conventions.stack_names(&*self.reader, project).await?.into_values());
+        names.extend(
+            self.services.conventions.stack_names(&*self.services.reader, project).await?.into_values(),
+        );
         // A name with a wildcard would stand for other stacks too.
         names.retain(|name| !name.contains(['*', '?']) && is_covered(name));
         subject.allow(
@@ -123,7 +125,7 @@ impl Approvals {
     async fn approvers_of(&self, record: &ReviewRecord) -> Result<Vec<(Principal, Timestamp)>, ControlError> {
         let mut approvers = Vec::new();
         for approval in &record.doc.approvals {
-            match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
+            match self.services.authenticator.resume(&approval.by.owner, self.services.clock.now()).await {
                 Ok(approver) => approvers.push((approver, approval.at)),
                 Err(IdentityError::InvalidToken) => {}
                 Err(error) => return Err(error.into()),

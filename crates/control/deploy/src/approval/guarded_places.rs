@@ -94,8 +94,9 @@ impl Approvals {
         required: &Requirements,
     ) -> Result<PlaceInventory, ControlError> {
         let guardians = required.stacks.keys().cloned().collect();
-        let names = self.conventions.stacks_called(&*self.reader, project, guardians).await?;
-        let targets = self.reader.rows(&target_stack(project)).await?;
+        let names =
+            self.services.conventions.stacks_called(&*self.services.reader, project, guardians).await?;
+        let targets = self.services.reader.rows(&target_stack(project)).await?;
         let mut used = self.targets_of_stacks(project, names.keys().cloned().collect(), &targets).await?;
         // A stack and a formation may have one name.
         let mut by_name: BTreeMap<&String, Vec<&StackId>> = BTreeMap::new();
@@ -145,14 +146,16 @@ impl Approvals {
         of_project: &[Row],
     ) -> Result<BTreeMap<StackId, BTreeMap<String, StackTarget>>, ControlError> {
         let (unindexed, mut uses): (Vec<_>, Vec<_>) =
-            (self.reader.target_uses(project, UseFilter::Stacks(stacks)).await?)
+            (self.services.reader.target_uses(project, UseFilter::Stacks(stacks)).await?)
                 .into_iter()
-                .partition(|used| used.is_unknown() || !self.conventions.shares_targets(&used.stack));
+                .partition(|used| {
+                    used.is_unknown() || !self.services.conventions.shares_targets(&used.stack)
+                });
         let unindexed: BTreeSet<StackId> = unindexed.into_iter().map(|used| used.stack).collect();
-        uses.retain(|used| self.locator.catalog.kind_of(&used.at.type_name) != ResourceKind::DataSource);
+        uses.retain(|used| self.services.catalog.kind_of(&used.at.type_name) != ResourceKind::DataSource);
         let mut labels: BTreeSet<(StackId, TargetName)> =
             uses.into_iter().map(|used| (used.stack, used.at.target)).collect();
-        let rows = self.reader.rows_of_stacks(&Vec::from_iter(unindexed)).await?;
+        let rows = self.services.reader.rows_of_stacks(&Vec::from_iter(unindexed)).await?;
         for row in rows.iter().filter(|row| !self.locator.is_data_source(row)) {
             labels.extend(TypeAtTarget::of_row(row).into_iter().map(|at| (row.stack.clone(), at.target)));
         }
@@ -164,7 +167,7 @@ impl Approvals {
             found.extend(row.map(|row| (stack, row)));
         }
         let targets: Vec<&Row> = found.iter().map(|(_, row)| *row).collect();
-        let records = ScopeRecord::read_several(&*self.reader, &targets).await?;
+        let records = ScopeRecord::read_several(&*self.services.reader, &targets).await?;
         let mut by_stack: BTreeMap<StackId, BTreeMap<String, StackTarget>> = BTreeMap::new();
         for ((stack, row), record) in found.into_iter().zip(records) {
             let label = (row.stack != stack).then(|| row.label.to_string());
@@ -184,7 +187,7 @@ impl Approvals {
             return Ok(rows);
         }
         let is_there = |at: &TypeAtTarget| at.target.as_str() == objects.target;
-        let mut rows = self.reader.rows(&objects.stack).await?;
+        let mut rows = self.services.reader.rows(&objects.stack).await?;
         rows.retain(|row| {
             !self.locator.is_data_source(row) && TypeAtTarget::of_row(row).iter().any(is_there)
         });
@@ -208,7 +211,7 @@ impl Approvals {
 
     /// The place of a stored target, with its recorded scope.
     pub(crate) async fn stored_place(&self, target: &Row) -> Result<Place, ControlError> {
-        let record = ScopeRecord::read_several(&*self.reader, &[target]).await?.pop();
+        let record = ScopeRecord::read_several(&*self.services.reader, &[target]).await?.pop();
         Ok(self.place_of(target, record.and_then(Result::ok)))
     }
 
@@ -216,7 +219,7 @@ impl Approvals {
     /// The address is still compared.
     fn place_of(&self, target: &Row, record: Option<ScopeRecord>) -> Place {
         let Some(object) = &target.current else { return Place::default() };
-        let mut place = Place::of(&Config::stored(&object.sent), self.locator.catalog.hints());
+        let mut place = Place::of(&Config::stored(&object.sent), self.services.catalog.hints());
         place.scope =
             record.and_then(|record| record.resolve_pending(target).scope).map(|scope| scope.to_string());
         place
@@ -235,7 +238,7 @@ impl Approvals {
         let filter = UseFilter::Targets(labels.iter().map(|label| label.as_str().into()).collect());
         let mut shared = SharedTargets::new();
         let mut read = BTreeSet::new();
-        for TargetUse { stack, label, at, .. } in self.reader.target_uses(project, filter).await? {
+        for TargetUse { stack, label, at, .. } in self.services.reader.target_uses(project, filter).await? {
             let Some(name) = label.filter(|name| !required.stacks.contains_key(name)) else { continue };
             if sharers == Sharers::First && shared.contains_key(at.target.as_str())
                 || !read.insert(stack.clone())
@@ -245,9 +248,9 @@ impl Approvals {
             let admitted: BTreeSet<&String> =
                 required.places.values().filter_map(|record| record.admitted.get(&stack)).flatten().collect();
             // The index also has objects that may not exist.
-            for object in self.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
+            for object in self.services.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
                 // A lookup needs no approval, so a type that may be one does not count.
-                let rules = self.locator.catalog.get(&object.type_name);
+                let rules = self.services.catalog.get(&object.type_name);
                 let target = object.target.name.to_string();
                 if rules.is_some_and(|rules| !rules.abilities().data_source)
                     && labels.contains(&target)

@@ -20,7 +20,6 @@ pub use tally::Triggerer;
 
 use crate::locate::Locator;
 use crate::locate::places::Places;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
 use formwork_access::authorise;
@@ -28,10 +27,10 @@ use formwork_access::stacks::{APPROVE, LIST, PLAN, stack_request};
 use formwork_core_model::{
     Action, ErrorCode, OperationId, Plan, PlannedStack, ProjectId, Step, is_target_stack,
 };
-use formwork_engine::Clock;
-use formwork_identity::{Authenticator, Principal};
+use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, ReviewStatus};
+use formwork_services::services::Services;
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite, ReviewStatus};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -55,11 +54,8 @@ impl AppliedReview {
 
 /// Finds the stacks that a change affects, and the approvals that they require.
 pub struct Approvals {
-    pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) services: Arc<Services>,
     pub(crate) locator: Arc<Locator>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) conventions: &'static dyn StackConventions,
 }
 
 impl Approvals {
@@ -75,22 +71,22 @@ impl Approvals {
             // A deploy always changes its formation's template.
             with_steps.contains(&stack.id)
                 || stack.metadata.is_some()
-                || !self.conventions.shares_targets(&stack.id)
+                || !self.services.conventions.shares_targets(&stack.id)
         };
         let own = plan.stacks.iter().filter(is_changed).filter(|stack| !is_target_stack(&stack.id));
         // A move also changes the stack that the resource leaves.
         let sources = steps().filter_map(|step| step.move_source()?.stack);
         let mut names: BTreeSet<String> =
             own.map(|stack| &*stack.key.name).chain(sources).map(str::to_owned).collect();
-        names.extend(self.conventions.renamed_stacks(plan).into_iter().map(|(old, _)| old));
+        names.extend(self.services.conventions.renamed_stacks(plan).into_iter().map(|(old, _)| old));
         names
     }
 
     /// Whether a project has a stack or a formation of this name.
     pub async fn has_stack(&self, project: &ProjectId, name: &str) -> Result<bool, ControlError> {
-        Ok(!self
-            .conventions
-            .stacks_called(&*self.reader, project, [name.to_owned()].into())
+        let conventions = self.services.conventions;
+        Ok(!conventions
+            .stacks_called(&*self.services.reader, project, [name.to_owned()].into())
             .await?
             .is_empty())
     }
@@ -108,7 +104,9 @@ impl Approvals {
             return Ok(guarded);
         }
         let mut affected = self.changed_stacks(plan);
-        affected.extend(self.conventions.stacks_with_changed_policies(&*self.reader, plan).await?);
+        affected.extend(
+            self.services.conventions.stacks_with_changed_policies(&*self.services.reader, plan).await?,
+        );
         let of_targets = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
         let targets: BTreeSet<&str> =
             of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
@@ -117,8 +115,9 @@ impl Approvals {
             let names = targets.iter().map(|label| (*label).into()).collect();
             let near = BTreeSet::from_iter(self.locator.stacks_at(&plan.project, names).await?);
             for name in guarded.keys() {
-                let stack = self.conventions.stack_id(&plan.project, name);
-                let rows = if near.contains(&stack) { self.reader.rows(&stack).await? } else { Vec::new() };
+                let stack = self.services.conventions.stack_id(&plan.project, name);
+                let rows =
+                    if near.contains(&stack) { self.services.reader.rows(&stack).await? } else { Vec::new() };
                 if rows.iter().filter_map(|row| row.target()).any(|target| targets.contains(target.as_str()))
                 {
                     affected.insert(name.clone());
@@ -136,7 +135,7 @@ impl Approvals {
         if taken_over.is_empty() {
             return Ok(false);
         }
-        let required = Requirements::load(&*self.reader, &plan.project).await?;
+        let required = Requirements::load(&*self.services.reader, &plan.project).await?;
         if required.stacks.is_empty() {
             return Ok(false);
         }
@@ -153,7 +152,7 @@ impl Approvals {
             if inventory
                 .places
                 .iter()
-                .any(|guarded| overlaps(&place, &guarded.target.place, &self.locator.catalog))
+                .any(|guarded| overlaps(&place, &guarded.target.place, &self.services.catalog))
             {
                 return Ok(true);
             }

@@ -48,7 +48,7 @@ impl Approvals {
     ) -> Vec<AuditRecord> {
         let record = |name: &String| {
             let question = stack_request(refused.action, refused.project, name);
-            let mut record = authorise::audit_record(principal, &question, name, self.clock.now());
+            let mut record = authorise::audit_record(principal, &question, name, self.services.clock.now());
             record.allowed = false;
             record.detail["by"] = "the stack's requirement of approval".into();
             record.detail["code"] = ErrorCode::ApprovalRequired.as_str().into();
@@ -94,24 +94,24 @@ impl Approvals {
         principal: &Principal,
         object: &StoredObject,
     ) -> Result<Option<(ProjectId, String)>, ControlError> {
+        let conventions = self.services.conventions;
         let owners =
             self.locator.owners(&object.type_name.as_str().into(), &object.id.as_str().into()).await?;
         let mut stacks: Vec<StackId> = owners.into_iter().map(|row| row.stack).collect();
         let own = StackId::from(object.id.as_str());
-        if object.type_name == FORMATION_SRN_TYPE || self.conventions.shares_targets(&own) {
+        if object.type_name == FORMATION_SRN_TYPE || conventions.shares_targets(&own) {
             stacks.push(own);
         }
         for stack in stacks {
             // An access policy has no project of its own.
-            let record = self.reader.object(stack.as_str()).await?;
+            let record = self.services.reader.object(stack.as_str()).await?;
             let Some(project) = record.and_then(|record| record.project) else { continue };
-            let required = Requirements::load(&*self.reader, &project).await?;
+            let required = Requirements::load(&*self.services.reader, &project).await?;
             if required.stacks.is_empty() || !authorise::sees(principal, &project) {
                 continue;
             }
-            let name = self
-                .conventions
-                .names_of(&*self.reader, &project, [stack.clone()].into())
+            let name = conventions
+                .names_of(&*self.services.reader, &project, [stack.clone()].into())
                 .await?
                 .remove(&stack);
             if let Some(name) = name.filter(|name| required.stacks.contains_key(name)) {
@@ -140,15 +140,17 @@ impl Approvals {
         &self,
         project: &ProjectId,
     ) -> Result<BTreeMap<String, String>, ControlError> {
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         let mut objects = BTreeMap::new();
         if required.stacks.is_empty() {
             return Ok(objects);
         }
         let guardians = required.stacks.keys().cloned().collect();
-        for (stack, name) in self.conventions.stacks_called(&*self.reader, project, guardians).await? {
-            for object in self.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
-                if !self.locator.catalog.is_outside(&object.type_name) {
+        for (stack, name) in
+            self.services.conventions.stacks_called(&*self.services.reader, project, guardians).await?
+        {
+            for object in self.services.reader.rows(&stack).await?.into_iter().filter_map(|row| row.current) {
+                if !self.services.catalog.is_outside(&object.type_name) {
                     objects.insert(object.native_id.to_string(), name.clone());
                 }
             }

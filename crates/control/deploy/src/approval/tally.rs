@@ -131,12 +131,13 @@ impl Approvals {
         stack: &str,
         mut missing: u32,
     ) -> Result<bool, ControlError> {
-        for object in self.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items {
+        for object in self.services.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items {
             let Some(user) = reported(UserRecord::decode(object)) else { continue };
             if missing == 0 || user.kind() == UserKind::ServiceAccount {
                 continue;
             }
-            let person = match self.authenticator.resume(user.id(), self.clock.now()).await {
+            let person = match self.services.authenticator.resume(user.id(), self.services.clock.now()).await
+            {
                 Ok(person) => person,
                 Err(IdentityError::InvalidToken) => continue,
                 Err(error) => return Err(error.into()),
@@ -166,11 +167,13 @@ impl Approvals {
         }
         // An approval counts only while its approver exists, may approve, and is independent of the plan.
         for approval in std::mem::take(&mut record.doc.approvals) {
-            let approver = match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
-                Ok(approver) => approver,
-                Err(IdentityError::InvalidToken) => continue,
-                Err(error) => return Err(error.into()),
-            };
+            let approver =
+                match self.services.authenticator.resume(&approval.by.owner, self.services.clock.now()).await
+                {
+                    Ok(approver) => approver,
+                    Err(IdentityError::InvalidToken) => continue,
+                    Err(error) => return Err(error.into()),
+                };
             let stacks = record.stacks_approved_by(&approver, required);
             if stacks.is_empty() || record.doc.objection(&approver, requirement, Some(approval.at)).is_some()
             {

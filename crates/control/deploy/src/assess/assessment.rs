@@ -13,11 +13,11 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::observe::drift::ResourceDrift;
 use crate::shared::request::Intent;
-use formwork_services::records::stack_users::StackUser;
 use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Failure, NativeId, Overwrites, RowId, StepId};
 use formwork_engine::ClosedScopes;
 use formwork_services::error::ControlError;
+use formwork_services::records::stack_users::StackUser;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The member of a listed refusal's `meta` that has its diagnostics.

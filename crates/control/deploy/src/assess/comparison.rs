@@ -135,7 +135,7 @@ impl RootChange {
             object.target.name,
             object.deletion_policy
         ]);
-        let digest = |value: Json| digest_of(&context.assessor.key, &value);
+        let digest = |value: Json| digest_of(&context.assessor.services.key, &value);
         Some(Self { effect: digest(effect), origin: digest(origin), results: digest(results.into()), code })
     }
 }
@@ -177,7 +177,8 @@ impl ResourceChanges {
             let mut origins = Vec::new();
             for step in &steps {
                 // The call of a module pins no version of its providers.
-                let versions = GroupChanges::of(plan, step).map(|_| assessor.catalog.provider_versions());
+                let versions =
+                    GroupChanges::of(plan, step).map(|_| assessor.services.catalog.provider_versions());
                 let references: BTreeSet<&RowRef> = step.references.iter().collect();
                 effects.push(json!([
                     effect(plan, step),
@@ -204,9 +205,9 @@ impl ResourceChanges {
             }
             let change = ResourceChange {
                 label: first.label.to_string(),
-                effect: digest_of(&assessor.key, &Json::Array(effects)),
-                origin: digest_of(&assessor.key, &Json::Array(origins)),
-                place: digest_of(&assessor.key, &place),
+                effect: digest_of(&assessor.services.key, &Json::Array(effects)),
+                origin: digest_of(&assessor.services.key, &Json::Array(origins)),
+                place: digest_of(&assessor.services.key, &place),
                 root,
             };
             changes.resources.insert(json!(address).to_string(), change);

@@ -65,7 +65,8 @@ impl Emergency {
         let denied: Vec<&String> = self.stacks.iter().filter(is_denied).collect();
         if context.intent == Intent::Run && !context.options.dry_run {
             for name in &denied {
-                let mut record = self.audit_record(principal, project, name, context.assessor.clock.now());
+                let mut record =
+                    self.audit_record(principal, project, name, context.assessor.services.clock.now());
                 record.allowed = false;
                 if !is_person(principal) {
                     record.detail["by"] = "the caller is not a person who is signed in".into();

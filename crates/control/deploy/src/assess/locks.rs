@@ -5,11 +5,12 @@ use formwork_access::operations::{is_of_formae, may_know};
 use formwork_core_model::{
     ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, target_stack,
 };
-use formwork_engine::{BeginError, Clock, Engine, server_of};
+use formwork_engine::{BeginError, Engine, server_of};
 use formwork_identity::Principal;
 use formwork_platform::records::iso;
 use formwork_services::error::ControlError;
-use formwork_store_core::{LeaseHolder, Lock, Locks, Reader, TargetAccess};
+use formwork_services::services::Services;
+use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use futures_util::future::BoxFuture;
 use serde_json::json;
 use std::sync::Arc;
@@ -26,9 +27,8 @@ pub(crate) fn is_for_creation(error: &ControlError) -> bool {
 
 /// Finds the operation that holds a lock, and describes it.
 pub struct LockChecker {
-    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) services: Arc<Services>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl LockChecker {
@@ -42,7 +42,7 @@ impl LockChecker {
         stack: &'a StackId,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            match self.reader.lease(stack).await? {
+            match self.services.reader.lease(stack).await? {
                 Some(holder) => Err(self.held(principal, &holder).await),
                 None => Ok(()),
             }
@@ -71,7 +71,7 @@ impl LockChecker {
         plan: &Plan,
         rows: &[Row],
     ) -> Result<Option<LeaseHolder>, ControlError> {
-        Ok(self.reader.blocker(&Locks::of(plan, rows).wanted).await?)
+        Ok(self.services.reader.blocker(&Locks::of(plan, rows).wanted).await?)
     }
 
     /// Whether the caller's command would resume an interrupted operation before it starts its own.
@@ -80,16 +80,18 @@ impl LockChecker {
         principal: &Principal,
         holder: &LeaseHolder,
     ) -> Result<bool, ControlError> {
-        let Ok(Some(record)) = self.reader.operation(&holder.operation).await else { return Ok(true) };
+        let Ok(Some(record)) = self.services.reader.operation(&holder.operation).await else {
+            return Ok(true);
+        };
         let report = principal.via.report.as_deref().cloned().unwrap_or_default();
-        let operation = InterruptedOperation::load(&*self.reader, record).await?;
+        let operation = InterruptedOperation::load(&*self.services.reader, record).await?;
         Ok(operation.may_be_resumed_in(report.project.as_deref(), report.environment.as_deref()))
     }
 
     /// The error for a lock that the caller needs and another operation holds.
     pub(crate) async fn held(&self, principal: &Principal, holder: &LeaseHolder) -> ControlError {
         // A damaged record must not hide the lock.
-        let record = self.reader.operation(&holder.operation).await.ok().flatten();
+        let record = self.services.reader.operation(&holder.operation).await.ok().flatten();
         let LockedItem { sentence, stack, lock } = LockedItem::of(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
         let is_gone = self.engine.is_gone(holder);
@@ -132,7 +134,7 @@ impl LockChecker {
         match error {
             BeginError::Held(holder) => self.held(principal, &holder).await,
             BeginError::MayLand { step, until } => {
-                ControlError::may_land(step, plan, until.since(self.clock.now()))
+                ControlError::may_land(step, plan, until.since(self.services.clock.now()))
             }
             BeginError::NotAdoptable { step, failure } => {
                 ControlError::not_adoptable(step, plan, failure.as_ref())
@@ -152,7 +154,7 @@ impl LockChecker {
 
     /// An actor's id, after the name of its user, key or token if it has one.
     async fn name_of(&self, actor: &ActorId) -> String {
-        let found = self.reader.object(actor.as_str()).await.ok().flatten();
+        let found = self.services.reader.object(actor.as_str()).await.ok().flatten();
         let name = found.as_ref().and_then(|object| object.names().actor());
         name.map_or_else(|| format!("`{actor}`"), |name| format!("`{name}` ({actor})"))
     }

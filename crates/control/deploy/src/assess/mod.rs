@@ -19,7 +19,7 @@ mod unsettled;
 use crate::approval::Approvals;
 use crate::assess::assessment::{AffectedStacks, Assessment};
 use crate::assess::locks::LockChecker;
-use crate::assess::overwrite::{Overwrite, OverwriteFinder};
+use crate::assess::overwrite::{Overwrite, find_overwrites};
 use crate::assess::rules::{RuleChecks, RuleRunner};
 use crate::authorise::host::HostChecker;
 use crate::authorise::{Clearance, DeniedAction};
@@ -32,22 +32,20 @@ use crate::observe::drift::ResourceDrift;
 use crate::prepare::PreparedPlan;
 use crate::prepare::unread::RefreshReport;
 use crate::sent_code::SentCode;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
-use crate::shared::history::confirmations::Confirmations;
 use crate::shared::request::Intent;
 use crate::shared::request::options::RequestOptions;
 use crate::shared::restore::ReportDoc;
-use formwork_services::records::stack_users::StackUser;
 use crate::shared::versions::VersionKeeper;
 use async_trait::async_trait;
-use formwork_core_model::{Diagnostic, ErrorCode, Failure, InstanceKey, OperationId, Plan, PlanHash, RowId};
-use formwork_engine::{Clock, Engine, Registry};
+use formwork_core_model::{Diagnostic, ErrorCode, Failure, OperationId, Plan, PlanHash, RowId};
+use formwork_engine::Engine;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::log::{self, Stage};
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{DeletionRules, Reader, Store};
+use formwork_services::records::stack_users::StackUser;
+use formwork_services::services::Services;
+use formwork_store_core::{DeletionRules, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -200,10 +198,8 @@ impl SavedFindings {
 
 /// Judges prepared plans, with the guards of `guards/`.
 pub struct Assessor {
-    pub(crate) overwrites: Arc<OverwriteFinder>,
-    pub(crate) confirmations: Arc<Confirmations>,
+    pub(crate) services: Arc<Services>,
     pub(crate) sent_code: Arc<SentCode>,
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) versions: Arc<VersionKeeper>,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) host: Arc<HostChecker>,
@@ -214,13 +210,8 @@ pub struct Assessor {
     pub(crate) observer: Arc<Observer>,
     pub(crate) rules: Arc<RuleRunner>,
     pub(crate) approvals: Arc<Approvals>,
-    pub(crate) reader: Arc<dyn Reader>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) registry: Arc<Registry>,
     pub(crate) deletion_rules: &'static dyn DeletionRules,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) conventions: &'static dyn StackConventions,
-    pub(crate) key: InstanceKey,
 }
 
 impl Assessor {
@@ -290,7 +281,7 @@ impl Assessor {
 impl GuardContext<'_> {
     /// The drift that the plan would overwrite.
     pub async fn overwrites(&self) -> Result<Vec<Overwrite>, ControlError> {
-        self.assessor.overwrites.find(self.prepared).await
+        find_overwrites(&self.assessor.services, self.prepared).await
     }
 }
 

@@ -8,7 +8,7 @@ use crate::locate::places::Arrivals;
 use crate::prepare::PreparedPlan;
 use crate::prepare::unread::RefreshReport;
 use crate::shared::history::Notes;
-use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack};
+use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack, latest_confirmations};
 use crate::shared::request::options::{RequestOptions, SavedAt};
 use formwork_core_model::{
     ErrorCode, Handover, Json, Observation, Plan, PlanHash, ProjectId, Row, RowId, RowRef, RowState,
@@ -130,13 +130,15 @@ impl Assessor {
         } = prepared;
         let inputs = SavedInputs {
             after_operation: Some(after_operation),
-            confirmations: self
-                .confirmations
-                .latest_confirmations(&plan.project, &self.describer.changed_parts(&plan, &shown.changes))
-                .await?,
+            confirmations: latest_confirmations(
+                &self.services,
+                &plan.project,
+                &self.describer.changed_parts(&plan, &shown.changes),
+            )
+            .await?,
             used: used(&plan, &rows),
             places: places.arrivals(),
-            provider_versions: self.catalog.provider_versions(),
+            provider_versions: self.services.catalog.provider_versions(),
             versions: self.versions.saved(),
             observed: observed.into_values().collect(),
             refresh,
@@ -191,7 +193,7 @@ impl Assessor {
     /// The number of the last operation that had started at a time, for a plan up to 0.2.0, which has only that time. If
     /// none is found, all operations count as later ones.
     async fn last_operation_by(&self, project: &ProjectId, time: Timestamp) -> Result<u64, ControlError> {
-        let operations = self.reader.latest_operations(project, None, MAX_SEARCHED).await?;
+        let operations = self.services.reader.latest_operations(project, None, MAX_SEARCHED).await?;
         let earlier = operations
             .into_iter()
             .find(|(_, operation)| operation.as_ref().is_ok_and(|operation| operation.started_at <= time));

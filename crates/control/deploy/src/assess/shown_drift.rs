@@ -3,8 +3,8 @@
 //! Clients absorb the former, so it must have neither differences that are nobody's change nor secrets.
 
 use super::Assessor;
-use super::overwrite::Overwrite;
 use super::overwrite::patches::{kept_in, missing_in};
+use super::overwrite::{Overwrite, find_overwrites};
 use crate::authorise::Clearance;
 use crate::describe::changes::PlanChange;
 use crate::observe::drift::{DriftChange, DriftFound};
@@ -26,7 +26,7 @@ impl Assessor {
         if prepared.is_unattended && prepared.plan.is_no_op() {
             return Ok(());
         }
-        let mut overwrites = self.overwrites.find(prepared).await?;
+        let mut overwrites = find_overwrites(&self.services, prepared).await?;
         overwrites.retain(|overwrite| overwrite.drift.may_have_secret());
         let mut stacks: BTreeSet<_> = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
         let reads = &prepared.observed;
@@ -53,7 +53,7 @@ impl Assessor {
     /// The store fails.
     pub async fn changes(&self, prepared: &PreparedPlan) -> Result<Vec<PlanChange>, ControlError> {
         let _stage = Stage::for_plan("describe", &prepared.plan);
-        let overwrites = self.overwrites.find(prepared).await?;
+        let overwrites = find_overwrites(&self.services, prepared).await?;
         let overwrites: BTreeMap<_, _> =
             overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
         let mut changes = self.describer.changes(prepared);
@@ -65,7 +65,7 @@ impl Assessor {
             let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
                 change.drift = None;
                 if change.physical_resource_id.as_ref().is_some_and(|id| edited.contains(id.as_str())) {
-                    conceal_change(&prepared.stack_secrets, change, &self.key);
+                    conceal_change(&prepared.stack_secrets, change, &self.services.key);
                 }
                 continue;
             };
@@ -76,7 +76,7 @@ impl Assessor {
                 let properties = found.iter().filter_map(|found| replacement(found, overwrite));
                 change.drift = Some(Unabsorbed::Changed(properties.collect()));
             }
-            conceal_change(&prepared.stack_secrets, change, &self.key);
+            conceal_change(&prepared.stack_secrets, change, &self.services.key);
         }
         for patch in missing_in(prepared).into_values().chain(kept_in(prepared)) {
             if let Some(change) = changes.iter_mut().rfind(|change| shows(change, patch.step)) {

@@ -26,7 +26,7 @@ impl EffectAuthoriser {
         let sealed = LazyCell::new(|| SecretPaths::of(rows));
         for stack in &desired.stacks {
             let name = &*stack.key.name;
-            let is_shared = self.conventions.shares_targets(&stack.id);
+            let is_shared = self.services.conventions.shares_targets(&stack.id);
             if is_shared && !is_target_stack(&stack.id) {
                 effects.add(Effect::Stack(name.to_owned()));
             }
@@ -67,7 +67,7 @@ impl EffectAuthoriser {
         let mut effects = Effects::default();
         let sealed = LazyCell::new(|| SecretPaths::of(rows));
         for (stack, value) in outputs {
-            let within = self.conventions.stack_id(project, stack);
+            let within = self.services.conventions.stack_id(project, stack);
             value.for_each_leaf(&mut |_, leaf| {
                 each_ref(leaf, &mut |reference| {
                     effects.add_reference(stack, reference, || {
@@ -89,13 +89,13 @@ impl EffectAuthoriser {
     ) {
         let label = target.label.to_string();
         let stored = stored_target(rows, stack, &label);
-        let address = Connection::declared(&target.properties, &*self.catalog);
-        let before = stored.map(|sent| Connection::stored(sent, &*self.catalog));
+        let address = Connection::declared(&target.properties, &*self.services.catalog);
+        let before = stored.map(|sent| Connection::stored(sent, &*self.services.catalog));
         if is_target_stack(stack) {
             // The request declares the target itself, as opposed to rebuilding it from its row.
             let is_own = target.handling.follows.is_none();
-            let changes =
-                stored.is_none_or(|sent| !changed_keys(&target.properties, sent, &self.key).is_empty());
+            let changes = stored
+                .is_none_or(|sent| !changed_keys(&target.properties, sent, &self.services.key).is_empty());
             let is_literal = !has_leaf(&target.properties, |leaf| !matches!(leaf, ExprLeaf::Secret(_)));
             // Where only the plan can show whether the target changes, the effect is marked as possible.
             if is_own && changes {
@@ -121,7 +121,7 @@ impl EffectAuthoriser {
         let mut effects = Effects::default();
         for row in targets {
             let Some(object) = &row.current else { continue };
-            let address = Connection::stored(&object.sent, &*self.catalog);
+            let address = Connection::stored(&object.sent, &*self.services.catalog);
             effects.add(Effect::ChangeTarget(row.label.to_string()));
             effects.add(Effect::place(row.label.to_string(), address, None));
         }
@@ -138,7 +138,7 @@ impl EffectAuthoriser {
         };
         let is_unstored = |(stack, target): &(&StackId, &ResourceDesired)| {
             stored_target(rows, stack, target.label.as_str()).is_none_or(|sent| {
-                changed_keys(&target.properties, sent, &self.key).iter().any(|key| key == CONFIG)
+                changed_keys(&target.properties, sent, &self.services.key).iter().any(|key| key == CONFIG)
             })
         };
         let targets = resources().filter(|(_, target)| target.is_target()).filter(is_unstored);
@@ -146,7 +146,7 @@ impl EffectAuthoriser {
         // A template keeps its `import` after the resource has an object, so such an import is skipped. For a forma
         // (a Pkl source), it was dropped earlier.
         let is_spent = |stack: &StackId, label: &Label| {
-            !self.conventions.shares_targets(stack)
+            !self.services.conventions.shares_targets(stack)
                 && rows.iter().any(|row| row.label == *label && row.current.is_some())
         };
         let imports =
@@ -161,7 +161,7 @@ impl EffectAuthoriser {
 
     /// The effects of running a plan. `known` has those of its request.
     pub(super) fn planned_effects(&self, plan: &Plan, rows: &[Row], known: &Effects) -> Effects {
-        let is_shared = |stack: &StackId| self.conventions.shares_targets(stack);
+        let is_shared = |stack: &StackId| self.services.conventions.shares_targets(stack);
         let names: BTreeMap<&StackId, &str> =
             plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
         let stacks = names.iter().filter(|(id, _)| is_shared(id) && !is_target_stack(id));
@@ -202,9 +202,9 @@ impl EffectAuthoriser {
             effects.add(Effect::ChangeTarget(label.clone()));
         }
         let Some(after) = &step.after else { return };
-        let address = Connection::planned(after, &*self.catalog);
-        let before =
-            stored_target(rows, &step.stack, &label).map(|sent| Connection::stored(sent, &*self.catalog));
+        let address = Connection::planned(after, &*self.services.catalog);
+        let before = stored_target(rows, &step.stack, &label)
+            .map(|sent| Connection::stored(sent, &*self.services.catalog));
         // A plan does not distinguish a kept secret from one that is declared again, so rely on the declared effects.
         let moves = Effect::MoveSecrets(label.clone());
         if before.as_ref().is_some_and(|before| address.may_move_from(before))
@@ -236,7 +236,7 @@ impl EffectAuthoriser {
         let stack = match stack {
             None => within.clone(),
             Some(key) if &*key.name == TARGET_STACK => target_stack(project),
-            Some(key) => self.conventions.stack_id(project, &key.name),
+            Some(key) => self.services.conventions.stack_id(project, &key.name),
         };
         let mut rows = sealed.by_label.get(label).into_iter().flatten();
         rows.any(|row| row.stack == stack && sealed.selects_secret(&row.id, reference))

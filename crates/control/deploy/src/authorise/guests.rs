@@ -69,11 +69,11 @@ impl Clearance {
         rows: &[Row],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut arrivals = arrivals(plan, rows);
-        arrivals.retain(|arrival| self.authoriser.conventions.shares_targets(arrival.stack));
+        arrivals.retain(|arrival| self.authoriser.services.conventions.shares_targets(arrival.stack));
         if arrivals.is_empty() {
             return Ok(Vec::new());
         }
-        let records = guest_records(&*self.authoriser.reader, &self.project).await?;
+        let records = guest_records(&*self.authoriser.services.reader, &self.project).await?;
         let before = guests_in(&records);
         // A stack is a guest at a target only if all of its arrivals there are as a guest.
         let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();
@@ -113,7 +113,7 @@ impl Clearance {
     async fn is_guest(&self, arrival: &Arrival<'_>, guests: &Guests) -> Result<bool, ControlError> {
         let target = arrival.target;
         if let Some(label) = arrival.from {
-            let source = self.authoriser.conventions.stack_id(&self.project, label);
+            let source = self.authoriser.services.conventions.stack_id(&self.project, label);
             return Ok(guests.get(&source).is_some_and(|targets| targets.contains(target)));
         }
         if !may_all(self, &self.project, &[APPLY]) {

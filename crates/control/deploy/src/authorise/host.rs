@@ -4,7 +4,6 @@
 //! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores
 //! it.
 
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::is_stand_in;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
@@ -14,14 +13,14 @@ use formwork_core_model::{
     Desired, ErrorCode, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row,
     RowRef, StackDesired, StackId, Step, Stored, TargetName, TypeName, is_target_stack,
 };
-use formwork_engine::{Clock, Ending};
+use formwork_engine::Ending;
 use formwork_identity::Principal;
 use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
 use formwork_services::error::ControlError;
 use formwork_services::host::host_access::HostAccess;
 use formwork_services::host::{HostDecision, Refusal, TargetChange, is_limited};
-use formwork_services::types::catalog::TypeCatalog;
+use formwork_services::services::Services;
 use formwork_services::types::target_type::TargetGuard;
 use formwork_store_core::{AuditRecord, DomainError, ObjectWrite, Reader, Record, Store, StoreError};
 use serde::{Deserialize, Serialize};
@@ -52,12 +51,8 @@ impl UncheckedTargets {
 
 /// Keeps targets away from the files, sockets and credentials of the server's own machine.
 pub struct HostChecker {
+    pub(crate) services: Arc<Services>,
     pub(crate) store: Arc<dyn Store>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) conventions: &'static dyn StackConventions,
-    pub(crate) key: InstanceKey,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) host: Option<Arc<HostAccess>>,
 }
 
 impl HostChecker {
@@ -73,9 +68,15 @@ impl HostChecker {
         moves: &[Move],
         may_connect: bool,
     ) -> Result<(), ControlError> {
-        let Some(host) = &self.host else { return Ok(()) };
-        let endpoints =
-            Endpoints { desired, rows, moves, key: &self.key, conventions: self.conventions, confined: &[] };
+        let Some(host) = &self.services.host else { return Ok(()) };
+        let endpoints = Endpoints {
+            desired,
+            rows,
+            moves,
+            key: &self.services.key,
+            conventions: self.services.conventions,
+            confined: &[],
+        };
         let refusal = |stack: &StackId, label: &str| {
             let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, label) else { return None };
             let before = endpoints.stored(stack, label).and_then(sent);
@@ -105,7 +106,7 @@ impl HostChecker {
         questions: &[Question],
         rows: &[Row],
     ) -> Result<(), ControlError> {
-        let Some(host) = &self.host else { return Ok(()) };
+        let Some(host) = &self.services.host else { return Ok(()) };
         let asked = questions.iter().map(|question| (&question.type_name, &question.target.name));
         self.check_host_for_modules(principal, project, asked.collect()).await?;
         let mut seen = BTreeSet::new();
@@ -134,11 +135,12 @@ impl HostChecker {
         project: &ProjectId,
         resources: Vec<(&TypeName, &TargetName)>,
     ) -> Result<(), ControlError> {
-        let Some(host) = &self.host else { return Ok(()) };
+        let Some(host) = &self.services.host else { return Ok(()) };
         if !is_limited(principal) {
             return Ok(());
         }
-        let mut groups = resources.into_iter().filter(|(type_name, _)| self.catalog.is_group(type_name));
+        let mut groups =
+            resources.into_iter().filter(|(type_name, _)| self.services.catalog.is_group(type_name));
         let refused =
             groups.find_map(|(type_name, target)| Some((target.as_str(), host.modules(type_name)?)));
         self.refuse_host(principal, Some(project), refused).await
@@ -156,7 +158,7 @@ impl HostChecker {
         targets: &[Row],
         uses: &[(&TargetName, &TypeName)],
     ) -> Result<(), ControlError> {
-        let Some(host) = &self.host else { return Ok(()) };
+        let Some(host) = &self.services.host else { return Ok(()) };
         let refused = targets.iter().find_map(|row| {
             let label = row.label.as_str();
             let properties = sent(row)?;
@@ -183,7 +185,7 @@ impl HostChecker {
         plan: &Plan,
         rows: &[Row],
     ) -> Result<UncheckedTargets, ControlError> {
-        let Some(host) = &self.host else { return Ok(UncheckedTargets::default()) };
+        let Some(host) = &self.services.host else { return Ok(UncheckedTargets::default()) };
         let project = &plan.project;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
         self.check_host_for_modules(
@@ -222,7 +224,7 @@ impl HostChecker {
         step: &Step,
         stored: Option<&Row>,
     ) -> Option<String> {
-        let host = self.host.as_ref()?;
+        let host = self.services.host.as_ref()?;
         let change = self.target_change(Config::planned(step.after.as_ref()?), stored.and_then(sent));
         let refusal = refusal_to_connect(host, &change, is_limited(principal))?;
         Some(message(step.label.as_str(), &refusal))
@@ -238,7 +240,7 @@ impl HostChecker {
         resource: &ResourceDesired,
         namespace: &str,
     ) -> Result<(), ControlError> {
-        let refusal = match &self.host {
+        let refusal = match &self.services.host {
             Some(host) if is_limited(principal) => host.refusal_to_validate(namespace),
             _ => None,
         };
@@ -248,7 +250,7 @@ impl HostChecker {
 
     /// Whether the caller may connect to a target. It is for optional checks, so no refusal is audited.
     pub(crate) fn may_reach(&self, principal: &Principal, target: &Row) -> bool {
-        let Some(host) = &self.host else { return true };
+        let Some(host) = &self.services.host else { return true };
         sent(target).is_some_and(|properties| {
             let change = self.target_change(Config::declared(properties, None), None);
             refusal_to_connect(host, &change, is_limited(principal)).is_none()
@@ -259,8 +261,8 @@ impl HostChecker {
         TargetChange {
             after,
             before: before.map(Config::stored),
-            key: &self.key,
-            hints: self.catalog.hints(),
+            key: &self.services.key,
+            hints: self.services.catalog.hints(),
         }
     }
 
@@ -274,7 +276,7 @@ impl HostChecker {
         let Some((label, refusal)) = refused else { return Ok(()) };
         let meta = serde_json::json!({ "target": label, "setting": refusal.setting });
         let record = AuditRecord {
-            at: self.clock.now(),
+            at: self.services.clock.now(),
             actor: principal.actor.to_string(),
             project: project.cloned(),
             action: REACH_HOST.to_owned(),

@@ -30,21 +30,19 @@ pub(super) use targets::target_owner_writes;
 pub use visibility::HIDDEN_RESOURCE;
 
 use crate::authorise::host::HostChecker;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::is_stand_in;
 use formwork_access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use formwork_access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
 };
-use formwork_core_model::{Desired, Expr, InstanceKey, Json, Plan, ProjectId, Row, TypeName};
-use formwork_engine::Clock;
+use formwork_core_model::{Desired, Expr, Json, Plan, ProjectId, Row, TypeName};
 use formwork_iam::{Context, Srn};
-use formwork_identity::{Authenticator, Principal};
+use formwork_identity::Principal;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{AuditRecord, Reader, Store};
+use formwork_services::services::Services;
+use formwork_store_core::{AuditRecord, Store};
 use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -110,14 +108,9 @@ impl std::ops::Deref for Clearance {
 
 /// Authorises the effects of a request, and gives it the [`Clearance`] that the other stages need.
 pub struct EffectAuthoriser {
+    pub(crate) services: Arc<Services>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) store: Arc<dyn Store>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) conventions: &'static dyn StackConventions,
-    pub(crate) key: InstanceKey,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) authenticator: Arc<Authenticator>,
 }
 
 impl EffectAuthoriser {
@@ -201,8 +194,8 @@ impl Clearance {
         let mut rows = Vec::new();
         for effect in &marked.0 {
             if let Effect::Refer(stack) = effect {
-                let id = authoriser.conventions.stack_id(project, stack);
-                rows.extend(authoriser.reader.rows(&id).await?);
+                let id = authoriser.services.conventions.stack_id(project, stack);
+                rows.extend(authoriser.services.reader.rows(&id).await?);
             }
         }
         if rows.is_empty() {
@@ -240,7 +233,7 @@ impl Clearance {
 
     /// Authorises recording other places for the `moved` targets, which then hold for all of their stacks.
     pub(crate) async fn authorise_places(&self, plan: &Plan, moved: &[String]) -> Result<(), ControlError> {
-        if !plan.stacks.iter().any(|stack| self.authoriser.conventions.shares_targets(&stack.id)) {
+        if !plan.stacks.iter().any(|stack| self.authoriser.services.conventions.shares_targets(&stack.id)) {
             return Ok(());
         }
         let effects = moved
@@ -379,7 +372,12 @@ impl Clearance {
 
     /// The audit record of the decision on an action on a stack.
     fn record(&self, action: &str, stack: &str) -> AuditRecord {
-        audit_record(self, &stack_request(action, &self.project, stack), stack, self.authoriser.clock.now())
+        audit_record(
+            self,
+            &stack_request(action, &self.project, stack),
+            stack,
+            self.authoriser.services.clock.now(),
+        )
     }
 
     /// Finds the permissions that the caller lacks for these effects. Nothing is refused or audited.
@@ -428,7 +426,7 @@ impl Clearance {
         let mut missing = Vec::new();
         for lack in listed {
             let question = lack.question(&self.project);
-            let mut record = audit_record(self, &question, &lack.name, self.authoriser.clock.now());
+            let mut record = audit_record(self, &question, &lack.name, self.authoriser.services.clock.now());
             record.allowed = false;
             if !lack.is_basic() {
                 record.detail["reason"] = lack.reason.as_str().into();

@@ -48,8 +48,8 @@ impl Clearance {
         if reads_all || !Law::Effects.is_enforced() {
             return Ok(Reach::Project);
         }
-        let conventions = self.authoriser.conventions;
-        let mut names = conventions.stack_names(&*self.authoriser.reader, project).await?;
+        let conventions = self.authoriser.services.conventions;
+        let mut names = conventions.stack_names(&*self.authoriser.services.reader, project).await?;
         names.retain(|id, name| {
             if conventions.shares_targets(id) {
                 [PLAN, APPLY]

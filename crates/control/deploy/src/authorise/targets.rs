@@ -49,7 +49,7 @@ impl EffectAuthoriser {
         usage: &mut TargetUsage,
         effects: &[&Effect],
     ) -> Result<BTreeMap<String, SharedTarget>, ControlError> {
-        let rows = self.reader.rows(&target_stack(project)).await?;
+        let rows = self.services.reader.rows(&target_stack(project)).await?;
         let stored: BTreeMap<_, _> = self.addresses(&rows).collect();
         let mut labels = BTreeSet::new();
         let mut addresses = Vec::new();
@@ -79,25 +79,25 @@ impl EffectAuthoriser {
         usage: &mut TargetUsage,
         mut labels: BTreeSet<String>,
     ) -> Result<(), ControlError> {
+        let reader = &self.services.reader;
         labels.retain(|label| !usage.known.contains(label));
         if labels.is_empty() {
             return Ok(());
         }
         let filter = UseFilter::Targets(labels.iter().map(|label| label.as_str().into()).collect());
         let mut found = BTreeSet::new();
-        for used in self.reader.target_uses(project, filter).await? {
+        for used in reader.target_uses(project, filter).await? {
             let Some(name) = used.label.clone() else { continue };
             let mut entries = vec![used.at.clone()];
             if used.is_unknown() {
-                entries =
-                    self.reader.rows(&used.stack).await?.iter().flat_map(TypeAtTarget::of_row).collect();
+                entries = reader.rows(&used.stack).await?.iter().flat_map(TypeAtTarget::of_row).collect();
             }
             for at in entries.into_iter().filter(|at| labels.contains(at.target.as_str())) {
                 found.insert((used.stack.clone(), name.clone(), at.target));
             }
         }
         let stacks: Vec<&StackId> = found.iter().map(|(stack, ..)| stack).collect();
-        let guests = guests_among(&*self.reader, &stacks).await?;
+        let guests = guests_among(&*self.services.reader, &stacks).await?;
         for (stack, name, target) in found {
             let is_guest = guests.get(&stack).is_some_and(|targets| targets.contains(target.as_str()));
             let stacks = if is_guest { &mut usage.guests } else { &mut usage.users };
@@ -112,12 +112,13 @@ impl EffectAuthoriser {
         &self,
         project: &ProjectId,
     ) -> Result<Vec<(StackId, Connection)>, ControlError> {
-        let formations = self.conventions.formation_names(&*self.reader, project).await?;
+        let reader = &self.services.reader;
+        let formations = self.services.conventions.formation_names(&*self.services.reader, project).await?;
         let mut uses =
-            self.reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?;
+            reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?;
         uses.retain(|used| is_target(&used.at.type_name) || used.is_unknown());
         let stacks: Vec<StackId> = uses.into_iter().map(|used| used.stack).collect();
-        let rows = self.reader.rows_of_stacks(&stacks).await?;
+        let rows = reader.rows_of_stacks(&stacks).await?;
         let mut found = Vec::new();
         for own in rows.chunk_by(|one, other| one.stack == other.stack) {
             found.extend(self.addresses(own).map(|(_, address)| (own[0].stack.clone(), address)));
@@ -128,7 +129,10 @@ impl EffectAuthoriser {
     /// The label and the address of each stored target among these state records.
     fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, Connection)> + 'r {
         rows.iter().filter(|row| is_target_named(row, row.label.as_str())).filter_map(|row| {
-            Some((row.label.to_string(), Connection::stored(&row.current.as_ref()?.sent, &*self.catalog)))
+            Some((
+                row.label.to_string(),
+                Connection::stored(&row.current.as_ref()?.sent, &*self.services.catalog),
+            ))
         })
     }
 
@@ -138,19 +142,23 @@ impl EffectAuthoriser {
         project: &ProjectId,
         label: &str,
     ) -> Result<Option<TargetOwner>, ControlError> {
-        if let Some(record) = TargetOwner::load(&*self.reader, &owner_record_id(project, label)).await? {
-            return Ok(Some(record.doc.checked(&self.authenticator, self.clock.now()).await?));
+        let reader = &self.services.reader;
+        if let Some(record) =
+            TargetOwner::load(&*self.services.reader, &owner_record_id(project, label)).await?
+        {
+            return Ok(Some(
+                record.doc.checked(&self.services.authenticator, self.services.clock.now()).await?,
+            ));
         }
         let stack = target_stack(project);
         // Search the latest operations on targets, newest first, for one that configured this target.
-        let total = self.reader.operations(&stack, 1, 0).await?.total;
-        let latest = self
-            .reader
+        let total = reader.operations(&stack, 1, 0).await?.total;
+        let latest = reader
             .operations(&stack, MAX_SEARCHED_OPERATIONS, total.saturating_sub(MAX_SEARCHED_OPERATIONS))
             .await?
             .items;
         for operation in latest.into_iter().rev() {
-            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
+            let Some(plan) = reader.plan_outline(&operation.id).await? else { continue };
             if plan.steps.iter().any(|step| configures(step) && step.label.as_str() == label) {
                 return Ok(Some(TargetOwner::of_actor(operation.actor)));
             }

@@ -49,11 +49,11 @@ impl Clearance {
         if is_target_stack(&row.stack) {
             return Ok(row.stack == target_stack(&self.project));
         }
-        let record = self.authoriser.reader.object(row.stack.as_str()).await?;
+        let record = self.authoriser.services.reader.object(row.stack.as_str()).await?;
         let Some(record) = record.filter(|record| record.project.as_ref() == Some(&self.project)) else {
             return Ok(false);
         };
-        Ok(if self.authoriser.conventions.shares_targets(&row.stack) {
+        Ok(if self.authoriser.services.conventions.shares_targets(&row.stack) {
             self.sees_stack(record.names().label.ok_or_else(|| UnreadableRecord::at(&record, "label"))?)
         } else {
             self.sees_formation(&row.stack)
@@ -66,7 +66,7 @@ impl Clearance {
             return BTreeSet::new();
         }
         let is_visible = |id: &StackId, name: &str| {
-            if self.authoriser.conventions.shares_targets(id) {
+            if self.authoriser.services.conventions.shares_targets(id) {
                 self.sees_stack(name)
             } else {
                 self.sees_formation(id)
@@ -93,14 +93,25 @@ impl Clearance {
         if owners.iter().all(Vec::is_empty) || self.is_unlimited() {
             return Ok(());
         }
-        let names = self.authoriser.conventions.stack_names(&*self.authoriser.reader, &self.project).await?;
+        let names = self
+            .authoriser
+            .services
+            .conventions
+            .stack_names(&*self.authoriser.services.reader, &self.project)
+            .await?;
         let hidden = self.hidden_among(&names);
         if hidden.is_empty() {
             return Ok(());
         }
         for owners in owners {
             for owner in owners {
-                if self.authoriser.reader.row(&owner.row).await?.is_none_or(|row| hidden.contains(&row.stack))
+                if self
+                    .authoriser
+                    .services
+                    .reader
+                    .row(&owner.row)
+                    .await?
+                    .is_none_or(|row| hidden.contains(&row.stack))
                 {
                     HIDDEN_RESOURCE.clone_into(&mut owner.name);
                 }
@@ -114,7 +125,7 @@ impl Clearance {
         if self.is_unlimited() {
             return Ok(BTreeSet::new());
         }
-        let rows = self.authoriser.reader.rows(&target_stack(&self.project)).await?;
+        let rows = self.authoriser.services.reader.rows(&target_stack(&self.project)).await?;
         let effects: Effects = rows.iter().map(|row| Effect::UseTarget(row.label.to_string())).collect();
         let labels =
             self.verdict(purpose, &effects).await?.refused.into_iter().filter_map(|effect| match effect {

@@ -133,7 +133,7 @@ impl Consultant {
         for question in questions.iter().filter(|question| question.is_confined) {
             // A module's run explains its own failures, and a built-in plugin has no sandbox.
             let namespace = question.type_name.as_str().split("::").next().unwrap_or_default();
-            if is_module_call(&question.type_name) || !self.registry.can_confine(namespace) {
+            if is_module_call(&question.type_name) || !self.services.registry.can_confine(namespace) {
                 continue;
             }
             let Some(opinion) = consultation.opinions.answers.get_mut(&question.key) else { continue };

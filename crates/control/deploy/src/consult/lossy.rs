@@ -25,7 +25,8 @@ impl Consultant {
     ) -> Result<BTreeMap<RowId, String>, ControlError> {
         let plan = &planning.plan;
         let may_lose = |step: &&Step| {
-            step.action == Action::Update && self.catalog.hints().loss_consent(&step.type_name).is_some()
+            step.action == Action::Update
+                && self.services.catalog.hints().loss_consent(&step.type_name).is_some()
         };
         let steps: Vec<&Step> = plan.steps.iter().filter(may_lose).collect();
         if steps.is_empty() {

@@ -27,12 +27,11 @@ use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::request::AskedQuestions;
 use crate::shared::versions::VersionKeeper;
 use formwork_core_model::{Diagnostics, Label, RowId};
-use formwork_engine::{AskRequest, Clock, Engine, FreshPrivate, Registry};
+use formwork_engine::{AskRequest, Engine, FreshPrivate};
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_services::services::Services;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -69,15 +68,12 @@ pub enum Consulted {
 
 /// Asks plugins to validate declarations and to take part in planning.
 pub struct Consultant {
+    pub(crate) services: Arc<Services>,
     pub(crate) locator: Arc<Locator>,
-    pub(crate) reader: Arc<dyn Reader>,
     pub(crate) sent_code: Arc<SentCode>,
     pub(crate) versions: Arc<VersionKeeper>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) handler_limits: Arc<HandlerLimits>,
     pub(crate) shown_reads: ShownReads,
 }

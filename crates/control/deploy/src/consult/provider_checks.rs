@@ -80,8 +80,9 @@ impl Consultant {
 
     /// Pairs a resource with the plugin that validates it; `None` if its type has no validator.
     fn with_validator<'r>(&self, resource: &'r ResourceDesired) -> Option<ResourceToValidate<'r>> {
-        let rules = self.catalog.get(&resource.type_name).filter(|rules| rules.capabilities().validate)?;
-        let plugin = self.registry.plugin(&resource.type_name)?;
+        let rules =
+            self.services.catalog.get(&resource.type_name).filter(|rules| rules.capabilities().validate)?;
+        let plugin = self.services.registry.plugin(&resource.type_name)?;
         Some(ResourceToValidate { resource, plugin, schema: Arc::clone(rules.schema()) })
     }
 }

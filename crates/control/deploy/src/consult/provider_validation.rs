@@ -28,7 +28,9 @@ impl Consultant {
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
         self.versions.check_installed(resources.clone().map(|resource| &resource.type_name))?;
         let asked: Vec<_> = resources
-            .filter_map(|resource| Some((resource, self.catalog.provider_of(&namespace_of(resource)?)?)))
+            .filter_map(|resource| {
+                Some((resource, self.services.catalog.provider_of(&namespace_of(resource)?)?))
+            })
             .collect();
         for (resource, plugin) in &asked {
             self.host.check_host_to_validate(principal, resource, plugin.namespace()).await?;
@@ -55,7 +57,7 @@ impl Consultant {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let base = if resource.is_target() { config_path() } else { Path::root() };
         let (Some(declared), Some(rules)) =
-            (resource.properties.at(&base), self.catalog.get(&resource.type_name))
+            (resource.properties.at(&base), self.services.catalog.get(&resource.type_name))
         else {
             return Ok(Vec::new());
         };

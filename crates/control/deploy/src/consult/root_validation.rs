@@ -39,7 +39,7 @@ impl Consultant {
             };
             let warning =
                 |text: &str| Diagnostic::warning(ErrorCode::InvalidValue, path.clone(), about(text));
-            let answer = match self.registry.plugin(&root.type_name) {
+            let answer = match self.services.registry.plugin(&root.type_name) {
                 Some(plugin) => {
                     plugin.validate(request(root, desired)).await.map_err(|error| error.to_string())
                 }

@@ -106,7 +106,7 @@ impl Consultant {
         recent.push_back(ReadsOfPlan {
             actor: clearance.actor.clone(),
             hash,
-            at: self.clock.now(),
+            at: self.services.clock.now(),
             reads,
             group_reads,
         });
@@ -115,7 +115,7 @@ impl Consultant {
     /// Locks the kept reads, and drops those that have expired.
     fn recent_reads(&self) -> MutexGuard<'_, VecDeque<ReadsOfPlan>> {
         let mut recent = self.shown_reads.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         recent.retain_mut(|shown| {
             if now >= shown.at.plus(KEPT_MILLIS) {
                 shown.reads.clear();

@@ -12,7 +12,7 @@ impl Describer {
     pub fn changed_parts(&self, plan: &Plan, changes: &[PlanChange]) -> PartsByStack {
         let mut parts = PartsByStack::new();
         // A formation has no confirmations: each of its deploys is an operation.
-        if plan.stacks.iter().any(|stack| !self.conventions.shares_targets(&stack.id)) {
+        if plan.stacks.iter().any(|stack| !self.services.conventions.shares_targets(&stack.id)) {
             return parts;
         }
         let names: BTreeMap<&StackId, &str> =

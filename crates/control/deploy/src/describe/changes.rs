@@ -2,7 +2,7 @@
 
 use super::Describer;
 use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout, stored_code};
-use crate::observe::drift::ResourceDrift;
+use crate::observe::drift::{ResourceDrift, unabsorbed_drift};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
@@ -190,12 +190,12 @@ impl Describer {
                 adoption.details.add_partial_texts(step, basis.partial_texts);
             } else if let Some(action) = wire_action(basis.plan, step) {
                 let observed = row.and_then(|row| basis.observed.get(&row.id));
-                let concealed = row.and_then(|row| concealed(step, row, observed, &self.key));
+                let concealed = row.and_then(|row| concealed(step, row, observed, &self.services.key));
                 let (row, observed) =
                     concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
                 let mut details =
-                    ChangeDetails::of(self.conventions, basis.plan, step, row, observed, &label_of)
-                        .with_outputs(step, &*self.catalog);
+                    ChangeDetails::of(self.services.conventions, basis.plan, step, row, observed, &label_of)
+                        .with_outputs(step, &*self.services.catalog);
                 if matches!(step.action, Action::Create | Action::Update)
                     && let (Some(target), Some(used)) = (&details.target, targets.get(&step.stack))
                 {
@@ -210,7 +210,12 @@ impl Describer {
                 }
                 details.add_partial_texts(step, basis.partial_texts);
                 details.add_defaults(basis.plan, step, basis.provider_values);
-                details.complete_inner_changes(row, observed, self.catalog.hints(), &self.key);
+                details.complete_inner_changes(
+                    row,
+                    observed,
+                    self.services.catalog.hints(),
+                    &self.services.key,
+                );
                 // Settings that are recorded ahead of an update are shown once, with the update.
                 let is_same_row =
                     |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
@@ -297,7 +302,9 @@ impl Describer {
             action,
             physical_resource_id: adopted.map(|(native_id, _)| native_id).or(leftover).or(existing).cloned(),
             diff,
-            drift: row.zip(observed).and_then(|(row, seen)| self.drift.unabsorbed(step, row, seen)),
+            drift: row
+                .zip(observed)
+                .and_then(|(row, seen)| unabsorbed_drift(&self.services, step, row, seen)),
             cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
             place: step.place.clone(),
             details: ChangeDetails::default(),
@@ -311,7 +318,7 @@ impl Describer {
             // A target has no live state to read.
             return Some(sent.masked());
         }
-        let rules = self.catalog.get(type_name)?;
+        let rules = self.services.catalog.get(type_name)?;
         let properties = &rules.schema().properties;
         let write_only = properties.iter().filter(|(_, property)| property.hint.write_only);
         let hidden: Vec<_> = write_only.map(|(name, _)| name.clone()).collect();
@@ -319,7 +326,9 @@ impl Describer {
         let always_sent = rules.capabilities().write_only == WriteOnlyRule::AlwaysSend;
         let mut shown = match seen {
             // A platform type with write-only values is compared as last applied; a plugin's type is compared live.
-            _ if !hidden.is_empty() && !always_sent && !self.catalog.is_outside(type_name) => sent.masked(),
+            _ if !hidden.is_empty() && !always_sent && !self.services.catalog.is_outside(type_name) => {
+                sent.masked()
+            }
             Some(properties) => properties.masked(),
             None if !hidden.is_empty() && !always_sent => sent.masked(),
             None => return None,

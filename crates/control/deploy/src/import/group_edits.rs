@@ -102,7 +102,7 @@ impl Importer {
         let mut secrets = SecretSlots::new();
         for path in &found.secret_paths {
             sent.replace_plain(path, |value| {
-                let digest = digest_of(&self.key, &value);
+                let digest = digest_of(&self.services.key, &value);
                 let slot = SlotId::new(digest.short());
                 secrets.insert(slot.clone(), Secret::new(value));
                 StoredLeaf::Sealed { slot, digest }

@@ -76,6 +76,7 @@ impl Importer {
         inputs: ImportInputs<'_>,
         fresh: &FreshPrivate,
     ) -> Result<BTreeMap<ImportKey, ImportResult>, ControlError> {
+        let catalog = &self.services.catalog;
         let ImportInputs { rows, targets, instances, known } = inputs;
         // Collect a question for each new import of a type whose plugin imports by itself.
         let mut asked = Vec::new();
@@ -84,8 +85,7 @@ impl Importer {
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 let is_new = ImportKey::of(resource).is_some_and(|key| !known.contains_key(&key));
-                if !is_new
-                    || !self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports)
+                if !is_new || !catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports)
                 {
                     continue;
                 }
@@ -105,8 +105,7 @@ impl Importer {
                 let row =
                     stand_in(id.clone(), &stack.id, &resource.type_name, &resource.label, &target, "".into());
                 asked.push((row, question(resource, instance)));
-                declarations
-                    .push(self.catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
+                declarations.push(catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
                 resources.push((id, resource, own));
             }
         }

@@ -16,7 +16,6 @@ use crate::locate::Locator;
 use crate::locate::scopes::{Location, Scopes};
 use crate::observe::Observer;
 use crate::sent_code::SentCode;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::secrets::is_secret;
 use crate::shared::stand_ins::{is_stand_in, stand_in};
@@ -26,16 +25,15 @@ use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Catalog as _, Desired, Expr, ExprLeaf, InstanceKey, Matching, NativeId, Observation, ProjectId,
-    ResourceDesired, Row, RowId, StackId, Stored, TargetName, is_target_stack, target_stack,
+    Catalog as _, Desired, Expr, ExprLeaf, Matching, NativeId, Observation, ProjectId, ResourceDesired, Row,
+    RowId, StackId, Stored, TargetName, is_target_stack, target_stack,
 };
 use formwork_engine::{Engine, FreshPrivate, ImportedObject, Share};
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,15 +61,12 @@ impl ImportRequest<'_> {
 
 /// Reads the existing objects that a request imports.
 pub struct Importer {
+    pub(crate) services: Arc<Services>,
     pub(crate) sent_code: Arc<SentCode>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) locator: Arc<Locator>,
     pub(crate) observer: Arc<Observer>,
-    pub(crate) reader: Arc<dyn Reader>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) conventions: &'static dyn StackConventions,
-    pub(crate) key: InstanceKey,
     pub(crate) handler_limits: Arc<HandlerLimits>,
 }
 
@@ -168,7 +163,7 @@ impl Importer {
                     Observation::Present { properties, at, .. } => {
                         let import =
                             Import::free(wanted.resource, wanted.native_id, wanted.row, properties, at);
-                        match self.catalog.get(&wanted.resource.type_name) {
+                        match self.services.catalog.get(&wanted.resource.type_name) {
                             Some(rules) => import.claiming_no_members(rules.schema()),
                             None => import,
                         }
@@ -197,7 +192,7 @@ impl Importer {
             native_id.clone(),
         );
         if let Some(object) = &mut row.current
-            && self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().dry_runs)
+            && self.services.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().dry_runs)
         {
             object.echo = outline(&resource.properties);
         }
@@ -216,8 +211,8 @@ impl Importer {
     ) -> Result<Option<String>, ControlError> {
         let type_name = &wanted.resource.type_name;
         if Platform::srn_type(type_name).is_some() {
-            let access = Access::of(&self.catalog, type_name)?;
-            let found = object_of(&*self.reader, project, type_name, wanted.native_id).await?;
+            let access = Access::of(&self.services.catalog, type_name)?;
+            let found = object_of(&*self.services.reader, project, type_name, wanted.native_id).await?;
             // An object that the caller may not see is reported as missing, as its direct route does.
             if !found.is_some_and(|object| authorise::may(clearance, &access.getting(clearance, &object))) {
                 return Ok(Some(not_found_message(wanted)));
@@ -233,8 +228,8 @@ impl Importer {
         if !clearance.sees_row(owner).await? {
             return Ok(Some(format!("is owned by {HIDDEN_RESOURCE}")));
         }
-        let record = self.reader.object(owner.stack.as_str()).await?;
-        let (kind, label) = if self.conventions.shares_targets(&owner.stack) {
+        let record = self.services.reader.object(owner.stack.as_str()).await?;
+        let (kind, label) = if self.services.conventions.shares_targets(&owner.stack) {
             ("stack", record.as_ref().and_then(|record| record.names().label))
         } else {
             ("formation", None)
@@ -265,7 +260,7 @@ impl Importer {
         {
             return Ok(Vec::new());
         }
-        let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
+        let mut rows = self.services.reader.rows(&target_stack(&desired.project)).await?;
         rows.retain(|row| {
             declared.iter().any(|target| target.label == row.label && self.has_same_config(target, row))
         });
@@ -281,7 +276,7 @@ impl Importer {
         let Some(object) = &row.current else { return false };
         let mut is_known = true;
         target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
-        let changed = changed_keys(&target.properties, &object.sent, &self.key);
+        let changed = changed_keys(&target.properties, &object.sent, &self.services.key);
         is_known && !changed.iter().any(|key| key == PLUGIN_NAMESPACE || key == CONFIG)
     }
 }

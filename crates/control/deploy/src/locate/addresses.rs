@@ -51,7 +51,7 @@ impl Locator {
     /// The place that a declaration gives a target.
     pub(super) fn declared_place(&self, target: &ResourceDesired) -> Place {
         self.place_of(&target.properties, |leaf| match leaf {
-            ExprLeaf::Secret(secret) => Opaque::Secret(Some(digest_of(&self.key, secret.expose()))),
+            ExprLeaf::Secret(secret) => Opaque::Secret(Some(digest_of(&self.services.key, secret.expose()))),
             _ => Opaque::Unknown,
         })
     }
@@ -66,7 +66,7 @@ impl Locator {
 
     fn place_of<L: Clone>(&self, properties: &Tree<L>, convert: impl Fn(&L) -> Opaque) -> Place {
         let config = Config::converted(properties, |leaf| Tree::Leaf(convert(leaf)));
-        let mut place = Place::of(&config, self.catalog.hints());
+        let mut place = Place::of(&config, self.services.catalog.hints());
         place.name = TargetView::of(properties).place().map(str::to_owned);
         place
     }
@@ -80,7 +80,7 @@ impl Locator {
         variables: &TargetAddress,
         used: &TargetUse<'_>,
     ) -> Result<PlaceFinding, ControlError> {
-        let before = Place::of_row(target, self.catalog.hints());
+        let before = Place::of_row(target, self.services.catalog.hints());
         let after = used.declared.as_ref().unwrap_or(&before);
         let has_left = |written: &TargetAddress, now: &TargetAddress| {
             let before = before.clone().with_variables(written.clone());

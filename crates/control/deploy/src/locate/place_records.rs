@@ -70,7 +70,7 @@ impl Locator {
             }
             let step = plan.steps.iter().find(|step| step.configures_target() && step.label.as_str() == name);
             if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
-                let before = ScopeRecord::read_for_replacement(&*self.reader, target).await?;
+                let before = ScopeRecord::read_for_replacement(&*self.services.reader, target).await?;
                 let (mut after, next) = with_arrival(before.clone(), arrival, plan);
                 if step.is_some() && (is_released || next.is_some()) {
                     after = after.until_reconfigured(target, next);

@@ -160,8 +160,8 @@ impl Locator {
         }
         let _timer = crate::shared::timer::Timer::start();
         let _stage = Stage::for_desired("locate", desired);
-        let key = &self.key;
-        let conventions = self.conventions;
+        let key = &self.services.key;
+        let conventions = self.services.conventions;
         let endpoints =
             Endpoints { desired, rows, moves: &state.moves, key, conventions, confined: &state.confined };
         let mut checks = Vec::new();
@@ -303,9 +303,9 @@ impl Locator {
     /// A target's record. A damaged one is an error, unless a takeover replaces it.
     async fn scope_record(&self, target: &Row, take_over: bool) -> Result<ScopeRecord, StoreError> {
         if take_over {
-            ScopeRecord::read_for_replacement(&*self.reader, target).await
+            ScopeRecord::read_for_replacement(&*self.services.reader, target).await
         } else {
-            ScopeRecord::read_effective(&*self.reader, target).await
+            ScopeRecord::read_effective(&*self.services.reader, target).await
         }
     }
 
@@ -403,6 +403,7 @@ impl Locator {
     /// Whether a step may point its target at any place: it replaces the target, the target has no resources, or its
     /// address is that of an object which the plan creates.
     async fn is_released(&self, plan: &Plan, step: &Step, target: &Row) -> Result<bool, ControlError> {
+        let catalog = &self.services.catalog;
         let namespace = target.as_target().namespace().unwrap_or_default();
         let mut is_rebuilt = step.action == Action::Replace;
         if let Some(inputs) = &step.inputs {
@@ -414,9 +415,9 @@ impl Locator {
                     other.row == bound.row && matches!(other.action, Action::Create | Action::Replace)
                 };
                 let is_object = |other: &Step| {
-                    self.catalog.get(&other.type_name).is_some_and(|rules| !rules.abilities().data_source)
+                    catalog.get(&other.type_name).is_some_and(|rules| !rules.abilities().data_source)
                 };
-                is_rebuilt |= !self.catalog.config_may_change(namespace, key)
+                is_rebuilt |= !catalog.config_may_change(namespace, key)
                     && plan.steps.iter().any(|other| creates(other) && is_object(other));
             });
         }
@@ -449,7 +450,7 @@ impl Locator {
         } else {
             vec![target.stack.clone()]
         };
-        let mut found = self.reader.rows_of_stacks(&stacks).await?;
+        let mut found = self.services.reader.rows_of_stacks(&stacks).await?;
         found.retain(|row| {
             targets_of(row).any(|name| name == target.label.as_str()) && !self.is_data_source(row)
         });
@@ -462,7 +463,7 @@ impl Locator {
         project: &ProjectId,
         target: &Row,
     ) -> Result<PlaceFinding, ControlError> {
-        let record = ScopeRecord::read_effective(&*self.reader, target).await?;
+        let record = ScopeRecord::read_effective(&*self.services.reader, target).await?;
         if record.scope.is_none() || !Law::Place.is_enforced() {
             return Ok(PlaceFinding::Same);
         }

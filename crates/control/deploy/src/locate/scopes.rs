@@ -113,7 +113,7 @@ impl<'a> Scopes<'a> {
         native_id: &NativeId,
     ) -> Result<Vec<Row>, ControlError> {
         let locator = self.locator;
-        let hints = locator.catalog.hints();
+        let hints = locator.services.catalog.hints();
         let roots = self.target(location).await?.map(|target| Root::all_of(&target, hints));
         let mut owners = Vec::new();
         for root in roots.unwrap_or_default() {
@@ -148,7 +148,7 @@ impl<'a> Scopes<'a> {
         type_name: &TypeName,
         trusts_source: bool,
     ) -> Result<Comparison, ControlError> {
-        let catalog = &*self.locator.catalog;
+        let catalog = &*self.locator.services.catalog;
         let [(one, echo), (other, their_echo)] = objects;
         let Some((first, second)) = self.target(one).await?.zip(self.target(other).await?) else {
             return Ok(Comparison::unknown(Evidence::Guess));
@@ -192,7 +192,7 @@ impl<'a> Scopes<'a> {
         type_name: &TypeName,
         echo: Option<&Stored>,
     ) -> Result<Vec<Place>, ControlError> {
-        let hints = self.locator.catalog.hints();
+        let hints = self.locator.services.catalog.hints();
         let mut scopes = self.scopes(project, target).await?;
         scopes.extend(scopes.is_empty().then(Scope::default));
         let variables = echo.and_then(TargetAddress::reported_in).unwrap_or_default();
@@ -211,7 +211,7 @@ impl<'a> Scopes<'a> {
         if let Some(known) = self.by_target.get(&target.id) {
             return Ok(known.clone());
         }
-        let mut scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
+        let mut scopes = BTreeSet::from_iter(recorded(&*self.locator.services.reader, &target.id).await?);
         let new = self.new_targets.iter().find(|endpoint| endpoint.row.id == target.id).cloned();
         let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
@@ -231,7 +231,7 @@ impl<'a> Scopes<'a> {
     /// Keeps the plugin from being asked about a location's target.
     pub(crate) async fn use_only_record_of(&mut self, location: Location<'_>) -> Result<(), ControlError> {
         if let Some(target) = self.target(location).await? {
-            let scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
+            let scopes = BTreeSet::from_iter(recorded(&*self.locator.services.reader, &target.id).await?);
             self.by_target.entry(target.id).or_insert(scopes);
         }
         Ok(())
@@ -285,7 +285,7 @@ impl<'a> Scopes<'a> {
             let Some(target) = self.target(theirs).await?.filter(|target| !is_stand_in(target)) else {
                 return Ok(false);
             };
-            if self.locator.catalog.abilities_of(&row.type_name).plans {
+            if self.locator.services.catalog.abilities_of(&row.type_name).plans {
                 self.prefer_record(&target).await?;
             }
             if !self.are_apart([wanted, (theirs, echo)], &row.type_name, trusts_source).await? {
@@ -299,7 +299,7 @@ impl<'a> Scopes<'a> {
     /// do, which says nothing about its existing objects.
     async fn prefer_record(&mut self, target: &Row) -> Result<(), ControlError> {
         if !self.by_target.contains_key(&target.id)
-            && let Some(scope) = recorded(&*self.locator.reader, &target.id).await?
+            && let Some(scope) = recorded(&*self.locator.services.reader, &target.id).await?
         {
             self.by_target.insert(target.id.clone(), [scope].into());
         }
@@ -309,7 +309,8 @@ impl<'a> Scopes<'a> {
     /// Reads the shared targets of a project, unless that was done.
     async fn load_shared(&mut self, project: &ProjectId) -> Result<(), ControlError> {
         if !self.shared.contains_key(project) {
-            self.shared.insert(project.clone(), self.locator.reader.rows(&target_stack(project)).await?);
+            self.shared
+                .insert(project.clone(), self.locator.services.reader.rows(&target_stack(project)).await?);
         }
         Ok(())
     }
@@ -318,7 +319,7 @@ impl<'a> Scopes<'a> {
     pub(crate) async fn use_all_records(&mut self, project: &ProjectId) -> Result<(), ControlError> {
         self.load_shared(project).await?;
         let targets: Vec<&Row> = self.shared[project].iter().filter(|row| row.current.is_some()).collect();
-        let records = ScopeRecord::read_several(&*self.locator.reader, &targets).await?;
+        let records = ScopeRecord::read_several(&*self.locator.services.reader, &targets).await?;
         for (target, record) in targets.into_iter().zip(records) {
             // A damaged record is an error only once its target is compared.
             if let Ok(record) = record {
@@ -331,7 +332,7 @@ impl<'a> Scopes<'a> {
     /// The project of a stack, cached.
     async fn project_of(&mut self, stack: &StackId) -> Result<Option<ProjectId>, ControlError> {
         if !self.projects.contains_key(stack) {
-            let record = self.locator.reader.object(stack.as_str()).await?;
+            let record = self.locator.services.reader.object(stack.as_str()).await?;
             self.projects.insert(stack.clone(), record.and_then(|record| record.project));
         }
         Ok(self.projects[stack].clone())
@@ -344,8 +345,9 @@ impl<'a> Scopes<'a> {
     ) -> Result<Option<Row>, ControlError> {
         let key = (stack.clone(), target.clone());
         if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
-            let shares_targets = self.locator.conventions.shares_targets(stack);
-            let own = if shares_targets { Vec::new() } else { self.locator.reader.rows(stack).await? };
+            let shares_targets = self.locator.services.conventions.shares_targets(stack);
+            let own =
+                if shares_targets { Vec::new() } else { self.locator.services.reader.rows(stack).await? };
             self.load_shared(project).await?;
             let shared = target_stack(project);
             let new = self.new_targets.iter().map(|endpoint| &endpoint.row);
@@ -366,7 +368,7 @@ impl Locator {
 
     /// Records a target's scope if none is recorded, as is the case for every target after an upgrade.
     pub async fn record_missing_scope(&self, project: &ProjectId, target: &Row) -> Result<(), ControlError> {
-        if recorded(&*self.reader, &target.id).await?.is_some() {
+        if recorded(&*self.services.reader, &target.id).await?.is_some() {
             return Ok(());
         }
         let mut scopes = Scopes::new(self, ScopeSource::Plugins);

@@ -9,6 +9,7 @@ use formwork_core_model::target_config::Config;
 use formwork_core_model::{Desired, Row, StoredLeaf, is_target_stack};
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 
 impl Observer {
     /// Checks the declared targets against the server's machine, and notes those whose new settings a caller who may only plan
@@ -28,7 +29,7 @@ impl Observer {
         if state.may_connect {
             return Ok(());
         }
-        let Self { key, conventions, .. } = self;
+        let Services { key, conventions, .. } = &*self.services;
         let endpoints =
             Endpoints { desired, rows, moves: &state.moves, key, conventions: *conventions, confined: &[] };
         for stack in &desired.stacks {

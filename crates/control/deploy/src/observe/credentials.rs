@@ -34,8 +34,8 @@ impl Observer {
             desired,
             rows,
             moves: &[],
-            key: &self.key,
-            conventions: self.conventions,
+            key: &self.services.key,
+            conventions: self.services.conventions,
             confined: &[],
         };
         let mut renewed = Vec::new();
@@ -71,7 +71,7 @@ impl Observer {
             {
                 self.host.check_host_access(clearance, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
-                let record = ScopeRecord::read_effective(&*self.reader, target).await?;
+                let record = ScopeRecord::read_effective(&*self.services.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
                 if (record.scope.is_none() || matches!(finding, PlaceFinding::Same))
                     && self
@@ -105,7 +105,9 @@ impl Observer {
     fn new_secrets(&self, stored: &Stored, declared: &Endpoint) -> Option<SecretSlots> {
         let sent = &declared.row.current.as_ref()?.sent;
         let after = Config::declared(sent, Some(stored));
-        after.matches_but_for_credentials(&Config::stored(stored), &self.key).filter(|is_same| *is_same)?;
+        after
+            .matches_but_for_credentials(&Config::stored(stored), &self.services.key)
+            .filter(|is_same| *is_same)?;
         let mut secrets = SecretSlots::new();
         let mut is_consistent = true;
         let mut is_new = false;

@@ -44,8 +44,8 @@ impl Observer {
             desired,
             rows,
             moves: &[],
-            key: &self.key,
-            conventions: self.conventions,
+            key: &self.services.key,
+            conventions: self.services.conventions,
             confined: &[],
         };
         let stack = target_stack(&desired.project);

@@ -15,19 +15,14 @@ use crate::authorise::Clearance;
 use crate::authorise::host::HostChecker;
 use crate::locate::Locator;
 use crate::locate::relocations::Relocations;
-use crate::observe::drift::DriftFinder;
 use crate::sent_code::SentCode;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::targets::endpoints::Endpoints;
-use formwork_core_model::{
-    Catalog as _, Desired, Digest, InstanceKey, Json, Observation, ProjectId, Row, RowId, Secret,
-};
+use formwork_core_model::{Catalog as _, Desired, Digest, Json, Observation, ProjectId, Row, RowId, Secret};
 use formwork_engine::{Engine, FreshPrivate, Share};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use place_reads::UnverifiedReads;
 use std::collections::BTreeMap;
@@ -35,15 +30,11 @@ use std::sync::Arc;
 
 /// Reads the live state of objects from their providers.
 pub struct Observer {
+    pub(crate) services: Arc<Services>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) sent_code: Arc<SentCode>,
     pub(crate) locator: Arc<Locator>,
-    pub(crate) drift: Arc<DriftFinder>,
-    pub(crate) reader: Arc<dyn Reader>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) conventions: &'static dyn StackConventions,
-    pub(crate) key: InstanceKey,
     pub(crate) handler_limits: Arc<HandlerLimits>,
 }
 
@@ -116,8 +107,9 @@ impl Observer {
             return Ok(BTreeMap::new());
         }
         let _stage = Stage::for_rows("observe", &live);
-        let is_outside =
-            |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
+        let is_outside = |row: &Row| {
+            row.current.as_ref().is_some_and(|object| self.services.catalog.is_outside(&object.type_name))
+        };
         let goes_outside = live.iter().any(is_outside);
         let request = self.locator.observing(clearance, project, live, all, share);
         if goes_outside {
@@ -147,19 +139,19 @@ impl Observer {
         all: &[Row],
         fresh: &Arc<FreshPrivate>,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.catalog);
+        let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.services.catalog);
         let project = &desired.project;
         let moves = &relocations.moves;
         let endpoints = Endpoints {
             desired,
             rows: all,
             moves,
-            key: &self.key,
-            conventions: self.conventions,
+            key: &self.services.key,
+            conventions: self.services.conventions,
             confined: &relocations.confined,
         };
         let takes_part_in_planning = |row: &Row| {
-            let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
+            let abilities = self.services.catalog.get(&row.type_name).map(|rules| rules.abilities());
             abilities.is_some_and(|abilities| abilities.plans || abilities.dry_runs)
         };
         let mut seen = BTreeMap::new();

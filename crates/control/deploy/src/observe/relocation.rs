@@ -82,9 +82,9 @@ impl Observer {
                 moves: &state.facts,
                 observations: &BTreeMap::new(),
                 imports: &Imports::new(),
-                catalog: &*self.catalog,
-                hints: self.catalog.hints(),
-                key: &self.key,
+                catalog: &*self.services.catalog,
+                hints: self.services.catalog.hints(),
+                key: &self.services.key,
                 incomplete: false,
                 watched: &[],
             });
@@ -94,8 +94,8 @@ impl Observer {
                 desired,
                 rows,
                 moves: &state.moves,
-                key: &self.key,
-                conventions: self.conventions,
+                key: &self.services.key,
+                conventions: self.services.conventions,
                 confined: &state.confined,
             };
             let project = &desired.project;
@@ -182,7 +182,7 @@ impl RelocationCheck<'_> {
             configs.iter().filter_map(Json::as_object).flat_map(|config| config.keys()).collect();
         let is_address = |key: &&String| {
             !same(&configs[0][*key], &configs[1][*key])
-                && !self.observer.catalog.config_may_change(namespace, key)
+                && !self.observer.services.catalog.config_may_change(namespace, key)
         };
         let keys: Vec<String> = keys.into_iter().filter(is_address).cloned().collect();
         if !keys.is_empty() {
@@ -335,7 +335,7 @@ impl RelocationCheck<'_> {
     ) -> Result<Option<(&'e Endpoint, Verified)>, ControlError> {
         let observer = self.observer;
         let old_endpoint = Endpoint::from(old.clone());
-        let recorded = recorded(&*observer.reader, &old.id).await?;
+        let recorded = recorded(&*observer.services.reader, &old.id).await?;
         let first = match &recorded {
             Some(scope) => Ok(scope.clone()),
             None => observer.locator.scope(self.project, &old_endpoint).await,
@@ -368,7 +368,7 @@ impl RelocationCheck<'_> {
         new: &NewEndpoint,
         rows: &[&Row],
     ) -> Result<[TargetAddress; 2], ControlError> {
-        let record = ScopeRecord::read_effective(&*self.observer.reader, old).await?;
+        let record = ScopeRecord::read_effective(&*self.observer.services.reader, old).await?;
         let Some(written) = record.variables_of_rows(rows.iter().copied()).pop_last() else {
             return Ok(Default::default());
         };
@@ -399,7 +399,7 @@ impl RelocationCheck<'_> {
         if old.is_reaped() || !rows.iter().any(|row| self.observer.locator.can_be_read(row)) {
             return None;
         }
-        let catalog = &self.observer.catalog;
+        let catalog = &self.observer.services.catalog;
         let [mut before, mut after] = [old, &new.row].map(|target| Place::of_row(target, catalog.hints()));
         [before.variables, after.variables] = variables;
         after.name = self.place_of(&new.row).map(str::to_owned);

@@ -35,7 +35,7 @@ impl Observer {
             let mut asking = Vec::new();
             for row in rows {
                 if matches!(observed.get(&row.id), Some(Observation::Gone { .. }))
-                    && self.catalog.abilities_of(&row.type_name).plans
+                    && self.services.catalog.abilities_of(&row.type_name).plans
                 {
                     asking.extend(asking_for_remains(row));
                 }

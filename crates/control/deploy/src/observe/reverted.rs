@@ -1,9 +1,10 @@
 //! Finds drift in undeclared properties, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
 
+use super::drift::undeclared::undeclared_drift;
 use crate::authorise::Clearance;
 use crate::observe::Observer;
-use crate::observe::drift::{DriftFound, ResourceDrift};
+use crate::observe::drift::{DriftFound, ResourceDrift, describe_drift, row_drift, without_shared_values};
 use formwork_core_model::{Observation, ProjectId, Row, RowId};
 use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_services::error::ControlError;
@@ -34,21 +35,22 @@ impl Observer {
             let mut stacks = BTreeMap::new();
             for row in rows {
                 let Some(seen) = observed.get(&row.id) else { continue };
-                let mut drift = self.drift.row_drift(row, seen, &[]);
+                let mut drift = row_drift(&self.services, row, seen, &[]);
                 if drift.is_some() && row.current.as_ref().is_some_and(|object| !object.unset.is_empty()) {
                     // Values that other resources of the stack have put in the object are not drift.
                     let siblings = match stacks.entry(&row.stack) {
                         Entry::Occupied(known) => known.into_mut(),
-                        Entry::Vacant(place) => place.insert(self.reader.rows(&row.stack).await?),
+                        Entry::Vacant(place) => place.insert(self.services.reader.rows(&row.stack).await?),
                     };
-                    drift = self.drift.row_drift(
-                        &self.drift.without_shared_values(row, seen, siblings),
+                    drift = row_drift(
+                        &self.services,
+                        &without_shared_values(&self.services, row, seen, siblings),
                         seen,
                         &[],
                     );
                 }
                 found.extend(drift.map(|drift| (row.id.clone(), drift)));
-                doubtful.extend(self.drift.undeclared(row, seen, |_| row.clone()));
+                doubtful.extend(undeclared_drift(&self.services, row, seen, |_| row.clone()));
             }
             if doubtful.is_empty() {
                 return Ok(found);
@@ -62,12 +64,14 @@ impl Observer {
             for row in &doubtful {
                 let Some(seen) = again.get(&row.id) else { continue };
                 let Observation::Present { properties, .. } = seen else {
-                    found.extend(self.drift.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+                    found.extend(
+                        row_drift(&self.services, row, seen, &[]).map(|drift| (row.id.clone(), drift)),
+                    );
                     continue;
                 };
-                if let Some(question) =
-                    self.drift.undeclared(row, seen, |changes| changes.question(row, properties, &self.key))
-                {
+                if let Some(question) = undeclared_drift(&self.services, row, seen, |changes| {
+                    changes.question(row, properties, &self.services.key)
+                }) {
                     asked.push((question.key, row, seen));
                     questions.push(question);
                 }
@@ -81,7 +85,7 @@ impl Observer {
                 questions: &questions,
                 desired: None,
                 rows: &known,
-                types: &*self.catalog,
+                types: &*self.services.catalog,
                 fresh: &fresh,
                 wants_reports: false,
                 members: &[],
@@ -91,21 +95,19 @@ impl Observer {
             let answers: HashMap<_, _> = answers.into_iter().collect();
             for (key, row, seen) in asked {
                 let Some(opinion) = answers.get(&key) else { continue };
-                let names = self
-                    .drift
-                    .undeclared(row, seen, |changes| changes.reverted_in(opinion))
-                    .unwrap_or_default();
+                let names =
+                    undeclared_drift(&self.services, row, seen, |changes| changes.reverted_in(opinion))
+                        .unwrap_or_default();
                 let failure = opinion.failure.as_ref().or(opinion.problems.first().map(|(_, text)| text));
                 let unsure = || {
                     let why = format!(
                         "its provider cannot say whether an apply would revert a change: {}",
                         failure?
                     );
-                    self.drift.describe_drift(row, DriftFound::Unreadable(why), &[])
+                    describe_drift(&self.services, row, DriftFound::Unreadable(why), &[])
                 };
                 found.extend(
-                    self.drift
-                        .row_drift(row, seen, &names)
+                    row_drift(&self.services, row, seen, &names)
                         .or_else(unsure)
                         .map(|drift| (row.id.clone(), drift)),
                 );

@@ -33,7 +33,7 @@ impl Preparer {
         let rows: Vec<Row> = stacks.iter().flat_map(|(_, rows)| rows).cloned().collect();
         formwork_planner::name_hooks_again(
             Arc::make_mut(&mut prepared.plan),
-            &*self.catalog,
+            &*self.services.catalog,
             &rows,
             &observed,
         );

@@ -53,10 +53,10 @@ impl Preparer {
                 continue;
             }
             sources.push(row);
-            let slots = self.reader.row_slots(&row.id).await?;
+            let slots = self.services.reader.row_slots(&row.id).await?;
             for (at, slot) in wanted {
                 let Some((_, sealed)) = slots.iter().find(|(name, _)| *name == slot) else { continue };
-                let whole = open_row_slot(&self.key, &row.id, &slot, sealed)?;
+                let whole = open_row_slot(&self.services.key, &row.id, &slot, sealed)?;
                 resource.properties =
                     rewritten(&resource.properties, &Path::root(), &mut |path, declared| {
                         (*path == at).then(|| filled(declared, whole.expose()))

@@ -12,12 +12,10 @@ use crate::consult::limits::Unapplied;
 use crate::locate::displacement::TargetConsent;
 use crate::locate::places::Places;
 use crate::observe::Observer;
-use crate::observe::drift::DriftFinder;
 use crate::observe::pasted::StackSecrets;
 use crate::observe::remains::Remains;
 use crate::prepare::consent::{OverwriteConsent, RequestScope};
 use crate::prepare::unread::RefreshReport;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::Notes;
 use crate::shared::history::confirmations::PartsByStack;
 use crate::shared::history::state_edit::StateEdit;
@@ -29,8 +27,9 @@ use formwork_core_model::{
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{ObjectChange, ObjectWrite, Reader};
+use formwork_services::services::Services;
+use formwork_services::services::conventions::StackConventions;
+use formwork_store_core::{ObjectChange, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -168,11 +167,8 @@ impl PreparedPlan {
 
 /// Completes the input and the output of the planner with stored secrets, hooks and skipped reads.
 pub struct Preparer {
+    pub(crate) services: Arc<Services>,
     pub(crate) observer: Arc<Observer>,
-    pub(crate) drift: Arc<DriftFinder>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
 }
 
 impl Preparer {
@@ -220,9 +216,9 @@ impl Preparer {
             return Ok(());
         }
         for row in rows {
-            for (slot, sealed) in self.reader.row_slots(&row.id).await? {
+            for (slot, sealed) in self.services.reader.row_slots(&row.id).await? {
                 if wanted.remove(&slot) {
-                    let secret = open_row_slot(&self.key, &row.id, &slot, &sealed)?;
+                    let secret = open_row_slot(&self.services.key, &row.id, &slot, &sealed)?;
                     secrets.insert(slot, secret);
                 }
             }

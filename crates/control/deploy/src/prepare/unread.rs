@@ -2,8 +2,8 @@
 //! them.
 
 use crate::consult::Consultation;
-use crate::observe::drift::DriftFound;
 use crate::observe::drift::known_drift::KnownDrift;
+use crate::observe::drift::{DriftFound, recorded_drift};
 use crate::prepare::{PreparedPlan, Preparer};
 use crate::shared::request::Refresh;
 use crate::shared::steps::stack_name;
@@ -117,7 +117,7 @@ impl Preparer {
         }
         let mut report = RefreshReport { mode: deferred.mode, ..RefreshReport::default() };
         for (stack, log) in &deferred.logs {
-            let known = KnownDrift::load(&*self.reader, stack).await?;
+            let known = KnownDrift::load(&*self.services.reader, stack).await?;
             let name = stack_name(&prepared.plan, stack);
             for row in
                 prepared.rows.iter().filter(|row| row.stack == *stack && deferred.rows.contains(&row.id))
@@ -136,7 +136,7 @@ impl Preparer {
     fn known_change(&self, stack: &str, row: &Row, known: &KnownDrift) -> Option<KnownChange> {
         let gone_since = known.gone_since(row);
         let since = gone_since.or(row.current.as_ref()?.drifted_since)?;
-        let paths = match self.drift.recorded_drift(row).map(|drift| drift.found) {
+        let paths = match recorded_drift(&self.services, row).map(|drift| drift.found) {
             Some(DriftFound::Changed(changes)) if gone_since.is_none() => {
                 changes.into_iter().map(|change| change.path).collect()
             }

@@ -42,7 +42,8 @@ impl SentCode {
             authorise::may(caller, &request)
         };
         // A formation labels its own targets, and so could claim the grants of any other.
-        let shares_targets = desired.stacks.iter().all(|stack| self.conventions.shares_targets(&stack.id));
+        let shares_targets =
+            desired.stacks.iter().all(|stack| self.services.conventions.shares_targets(&stack.id));
         if !shares_targets
             || !may(SEND)
             || !self.can_confine(&call)
@@ -72,8 +73,8 @@ impl SentCode {
         else {
             return false;
         };
-        let hints = self.host.catalog.hints();
-        let has_sandbox = self.registry.can_confine(&namespace);
+        let hints = self.services.catalog.hints();
+        let has_sandbox = self.services.registry.can_confine(&namespace);
         if !has_sandbox && !hints.is_confined(&namespace) {
             return false;
         }
@@ -84,8 +85,9 @@ impl SentCode {
         // A built-in plugin has no sandbox, so its settings may use no file, socket or login of the server, not even one
         // that is listed or that the stored target has.
         let nothing = HostAccess::default();
-        let host = self.host.host.as_deref().filter(|_| has_sandbox).unwrap_or(&nothing);
-        let change = TargetChange { after, before: before.filter(|_| has_sandbox), key: &self.key, hints };
+        let host = self.services.host.as_deref().filter(|_| has_sandbox).unwrap_or(&nothing);
+        let change =
+            TargetChange { after, before: before.filter(|_| has_sandbox), key: &self.services.key, hints };
         host.private(&change).is_none() && host.judge(&change) == HostDecision::Allowed
     }
 }

@@ -86,7 +86,7 @@ impl SentCode {
             }
             // A stranger must not learn which code a project has.
             if formwork_access::membership::is_member(caller, &project)
-                && self.reader.object(&PackageDoc::id(&project, checksum)).await?.is_some()
+                && self.services.reader.object(&PackageDoc::id(&project, checksum)).await?.is_some()
             {
                 return Ok(None);
             }
@@ -115,7 +115,7 @@ impl SentCode {
             let checked = blocking::spawn(move || check(package.expose(), &checksum)).await?;
             let bytes = checked
                 .map_err(|reason| ControlError::validation(format!("Cannot store the module: {reason}.")))?;
-            let content = ContentDoc { sealed: self.key.seal(id.as_bytes(), &bytes) };
+            let content = ContentDoc { sealed: self.services.key.seal(id.as_bytes(), &bytes) };
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 authorise::check_project_exists(tx, &project)?;
                 if tx.get(&id)?.is_none() {
@@ -140,10 +140,10 @@ impl SentCode {
     ) -> BoxFuture<'a, Result<Option<Secret<Vec<u8>>>, ControlError>> {
         Box::pin(async move {
             let id = PackageDoc::id(project, checksum);
-            let Some(content) = ContentDoc::load(&*self.reader, &content_id(&id)).await? else {
+            let Some(content) = ContentDoc::load(&*self.services.reader, &content_id(&id)).await? else {
                 return Ok(None);
             };
-            self.key.open(id.as_bytes(), &content.doc.sealed).map(Some).map_err(|_| {
+            self.services.key.open(id.as_bytes(), &content.doc.sealed).map(Some).map_err(|_| {
                 let message = format!(
                     "The stored module {checksum} is damaged. Run `formwork module install` on the server."
                 );
@@ -186,7 +186,7 @@ impl SentCode {
         if uses.is_empty() {
             return Ok(());
         }
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             for (id, target) in uses {
                 let Some(mut package) = PackageDoc::load_in(tx, &id)? else { continue };

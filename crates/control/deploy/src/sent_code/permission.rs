@@ -90,12 +90,13 @@ impl SentCode {
             if self.is_accepted(checksum) || !seen.insert((checksum, code.stack, code.target)) {
                 continue;
             }
-            let package = PackageDoc::load(&*self.reader, &PackageDoc::id(project, checksum)).await?;
+            let package =
+                PackageDoc::load(&*self.services.reader, &PackageDoc::id(project, checksum)).await?;
             if is_operator && package.is_none() && self.is_unaccepted(checksum) {
                 continue;
             }
             // A formation labels its own targets, and so could claim the grants of any other.
-            if !self.conventions.shares_targets(code.stack) {
+            if !self.services.conventions.shares_targets(code.stack) {
                 return Err(ControlError::validation(
                     "A template can call only installed modules. Run `formwork module install` on the server.",
                 ));
@@ -138,7 +139,7 @@ impl SentCode {
             if !self.is_accepted(checksum) {
                 continue;
             }
-            let rows = self.reader.rows(code.stack).await?;
+            let rows = self.services.reader.rows(code.stack).await?;
             let at_target = rows.iter().filter(|row| row.is_at(code.target));
             if !at_target.filter_map(root_checksum).any(|stored| stored == checksum) {
                 let message = "This version of the root module is installed on the server, and would run with the server's \
@@ -167,7 +168,7 @@ impl SentCode {
 
     /// Whether a call's stack has this code at the call's target.
     async fn is_current(&self, code: &CodeUse<'_>, checksum: &str) -> Result<bool, ControlError> {
-        let rows = self.reader.rows(code.stack).await?;
+        let rows = self.services.reader.rows(code.stack).await?;
         let at_target = rows.iter().filter(|row| row.is_at(code.target));
         Ok(at_target
             .flat_map(|row| stored_checksums(std::slice::from_ref(row)))
@@ -183,7 +184,7 @@ impl SentCode {
         target: &str,
     ) -> Result<Permit, ControlError> {
         let request = AccessRequest::new(need.action, project, Srn::new(project, TARGET_SRN_TYPE, target));
-        let record = audit_record(caller, &request, target, self.clock.now());
+        let record = audit_record(caller, &request, target, self.services.clock.now());
         if record.allowed {
             return Ok(Permit::implied(record));
         }
@@ -193,7 +194,8 @@ impl SentCode {
 
     /// Fails if the server takes new code from nobody.
     pub(super) async fn check_terms(&self, access: &SentCodeAccess) -> Result<(), ControlError> {
-        let requires_approval = !access.accepts_unreviewed_code && Requirements::exist(&*self.reader).await?;
+        let requires_approval =
+            !access.accepts_unreviewed_code && Requirements::exist(&*self.services.reader).await?;
         let Some(reason) = access.refusal(requires_approval) else { return Ok(()) };
         let message = format!(
             "The server refuses code that is sent, because {reason}. Otherwise its operator must run `formwork module \
@@ -209,14 +211,15 @@ impl SentCode {
         project: &ProjectId,
         code: &CodeUse<'_>,
     ) -> Result<bool, ControlError> {
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         if required.stacks.is_empty() {
             return Ok(false);
         }
-        if required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == *code.stack) {
+        if required.stacks.keys().any(|name| self.services.conventions.stack_id(project, name) == *code.stack)
+        {
             return Ok(true);
         }
-        let catalog = &self.approvals.locator.catalog;
+        let catalog = &self.services.catalog;
         let inventory = self.approvals.place_inventory(project, &required).await?;
         let mut places: Vec<Place> =
             code.declared.iter().map(|config| Place::of(config, catalog.hints())).collect();

@@ -22,9 +22,9 @@ impl SentCode {
     /// The store fails.
     pub fn prune(&self) -> BoxFuture<'_, Result<(), ControlError>> {
         Box::pin(async move {
-            let now = self.clock.now();
+            let now = self.services.clock.now();
             let mut due: BTreeMap<ProjectId, Vec<String>> = BTreeMap::new();
-            for package in PackageDoc::list(&*self.reader, &PackageDoc::query()).await?.items {
+            for package in PackageDoc::list(&*self.services.reader, &PackageDoc::query()).await?.items {
                 if let Some(project) = package.project
                     && now.since(package.doc.last_used.unwrap_or(package.created_at)) > DAY_MILLIS
                 {
@@ -63,13 +63,13 @@ impl SentCode {
         candidates: &[String],
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut used = BTreeSet::new();
-        for stack in self.conventions.stack_names(&*self.reader, project).await?.keys() {
-            used.extend(stored_checksums(&self.reader.rows(stack).await?));
+        for stack in self.services.conventions.stack_names(&*self.services.reader, project).await?.keys() {
+            used.extend(stored_checksums(&self.services.reader.rows(stack).await?));
         }
-        for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
+        for object in self.services.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let review = ReviewRecord::read(object)?;
             if review.doc.status.is_open()
-                && let Some(plan) = self.reader.object(&ReviewRecord::plan_id(&review.id)).await?
+                && let Some(plan) = self.services.reader.object(&ReviewRecord::plan_id(&review.id)).await?
             {
                 let shown = plan.doc.to_string();
                 used.extend(candidates.iter().filter(|checksum| shown.contains(*checksum)).cloned());

@@ -4,7 +4,6 @@ use super::Starter;
 use crate::approval::{Requirements, may_name};
 use crate::assess::emergency::Emergency;
 use crate::prepare::PreparedPlan;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::{Provenance, person_of};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
@@ -13,6 +12,7 @@ use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
+use formwork_services::services::conventions::StackConventions;
 use formwork_services::services::notifier::{described, some_names};
 use formwork_store_core::{AuditRecord, ObjectWrite};
 
@@ -26,7 +26,7 @@ impl Starter {
         operation: &OperationId,
     ) -> Vec<AuditRecord> {
         let record = |stack: &String| {
-            let mut record = emergency.audit_record(principal, project, stack, self.clock.now());
+            let mut record = emergency.audit_record(principal, project, stack, self.services.clock.now());
             record.detail["operation_id"] = operation.as_str().into();
             record
         };
@@ -49,14 +49,15 @@ impl Starter {
             resource_id: operation.as_str(),
             data: &Json::Null,
         };
-        let person =
-            person_of(&*self.reader, principal).await?.unwrap_or_else(|| principal.actor.to_string());
+        let person = person_of(&*self.services.reader, principal)
+            .await?
+            .unwrap_or_else(|| principal.actor.to_string());
         let command = command_of(prepared);
         let changes = Provenance::count(plan);
         let reason = emergency.reason.as_str();
-        let audience = self.notifier.audience(event, self.clock.now()).await?;
+        let audience = self.services.notifier.audience(event, self.services.clock.now()).await?;
         let mut writes = audience.writes(|subscriber| {
-            let is_visible = |name: &str| may_hear_of(subscriber, self.conventions, plan, name);
+            let is_visible = |name: &str| may_hear_of(subscriber, self.services.conventions, plan, name);
             let stacks: Vec<&str> =
                 emergency.stacks.iter().map(String::as_str).filter(|name| is_visible(name)).collect();
             if stacks.is_empty() {

@@ -28,10 +28,11 @@ impl Starter {
         emergency: Option<&EmergencyReason>,
     ) -> Result<Vec<HistoryEntry>, ControlError> {
         let plan = &*prepared.plan;
-        let mut about = provenance(person_of(&*self.reader, principal).await?, principal, prepared, review);
+        let mut about =
+            provenance(person_of(&*self.services.reader, principal).await?, principal, prepared, review);
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
-        let settings = StoredSettings::of(self.conventions, prepared);
+        let settings = StoredSettings::of(self.services.conventions, prepared);
         if !settings.is_empty() {
             entries.push(HistorySubject::Settings(&plan.project).entry(&settings));
         }
@@ -40,7 +41,7 @@ impl Starter {
             entries
                 .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
             let mut secrets = NewSecrets::of(&stack.id, &touched);
-            secrets.pasted = prepared.stack_secrets.concealed_digests(plan, &stack.id, &self.locator.key);
+            secrets.pasted = prepared.stack_secrets.concealed_digests(plan, &stack.id, &self.services.key);
             if !secrets.digests.is_empty() || !secrets.pasted.is_empty() {
                 entries.push(HistorySubject::Secrets(&stack.id).entry(&secrets));
             }
@@ -48,7 +49,7 @@ impl Starter {
         let recreated = crate::prepare::relabelled::recreated(prepared);
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
-            add_entries(row, is_recreated, prepared, &self.locator.key, &mut entries);
+            add_entries(row, is_recreated, prepared, &self.services.key, &mut entries);
             entries.extend(patch_entry(row));
         }
         Ok(entries)

@@ -14,7 +14,6 @@ use crate::assess::{AssessRequest, AssessedPlan, ShownPlan};
 use crate::authorise::{Clearance, target_owner_writes};
 use crate::locate::Locator;
 use crate::prepare::PreparedPlan;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::request::Intent;
 use crate::shared::restore::RestoreNote;
 use crate::shared::versions::VersionKeeper;
@@ -24,14 +23,13 @@ use formwork_core_model::{
     Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId,
 };
 use formwork_engine::progress::{self, Phase};
-use formwork_engine::{BeginError, BeginRequest, Clock, Engine};
+use formwork_engine::{BeginError, BeginRequest, Engine};
 use formwork_rules::{Backoff, ObjectAddress};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::records::ids;
-use formwork_services::services::notifier::Notifier;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{AuditRecord, DomainError, Reader, StoreError};
+use formwork_services::services::Services;
+use formwork_store_core::{AuditRecord, DomainError, StoreError};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -60,15 +58,11 @@ pub struct Started {
 
 /// Starts the operation of an assessed plan.
 pub struct Starter {
-    pub(crate) notifier: Arc<Notifier>,
+    pub(crate) services: Arc<Services>,
     pub(crate) versions: Arc<VersionKeeper>,
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) locks: Arc<LockChecker>,
     pub(crate) locator: Arc<Locator>,
-    pub(crate) reader: Arc<dyn Reader>,
     pub(crate) engine: Arc<Engine>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) conventions: &'static dyn StackConventions,
 }
 
 impl Starter {
@@ -110,7 +104,7 @@ impl Starter {
         let facts = assessment.facts;
         self.record_unchanged_stacks(clearance, &mut prepared).await?;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
-        if !prepared.needs_operation(self.conventions) {
+        if !prepared.needs_operation(self.services.conventions) {
             let records = self.side_records(&prepared, &facts, None).await?;
             self.commit_without_operation(&prepared, records).await?;
             return Ok(Started { operation: None, shown });
@@ -152,7 +146,7 @@ impl Starter {
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
-        let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.locator.key);
+        let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.services.key);
         // A review that is applied from its source runs a fresh plan, which may leave out other files.
         if let Some(review) = &mut facts.review {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);
@@ -169,7 +163,11 @@ impl Starter {
         }
         // Records that later permission checks, discovery and the run itself depend on.
         records.extend(target_owner_writes(&plan, clearance));
-        records.extend(crate::shared::secrets::former_secrets::writes(&plan, &rows, self.catalog.hints()));
+        records.extend(crate::shared::secrets::former_secrets::writes(
+            &plan,
+            &rows,
+            self.services.catalog.hints(),
+        ));
         records.extend(clearance.guest_writes(&plan, &rows).await?);
         records.extend(clearance.reach_write(&operation.id, &plan).await?);
         records.extend(facts.unchecked_targets.write(&operation.id));

@@ -86,7 +86,7 @@ impl<'a> StackPlan<'a> {
 
     /// Records when each object was read, as one time if the plan has read all of them.
     fn add_reads(&self, log: &mut ReadLog) {
-        let now = self.starter.clock.now();
+        let now = self.starter.services.clock.now();
         let read_at = |row: &RowId| match self.prepared.observed.get(row)? {
             Observation::Present { at, .. } => Some(*at),
             Observation::Gone { .. } => Some(now),
@@ -146,7 +146,7 @@ impl<'a> StackPlan<'a> {
         }
         let pinned = if is_module_call(type_name) { None } else { self.pinned(type_name) };
         let Some(pinned) = pinned else {
-            return PlanningBasis::of(&self.starter.catalog, type_name, target, config);
+            return PlanningBasis::of(&self.starter.services.catalog, type_name, target, config);
         };
         let provider_version = pinned.provider_version.as_deref();
         pinned.abilities.plans.then(|| PlanningBasis::new(type_name, provider_version, target, config))
@@ -225,7 +225,7 @@ impl Starter {
     ) -> Result<BTreeMap<StackId, RevisedLog>, ControlError> {
         let mut revised = BTreeMap::new();
         for part in StackPlan::all(self, prepared, beginning) {
-            let (stored, original) = ReadLog::of(&*self.reader, part.stack).await?;
+            let (stored, original) = ReadLog::of(&*self.services.reader, part.stack).await?;
             let mut log = stored.clone();
             part.update(&mut log);
             if log != stored {

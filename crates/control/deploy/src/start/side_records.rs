@@ -51,7 +51,7 @@ impl Starter {
         let mut notes = self.read_log_writes(prepared, beginning).await?;
         for (stack, write) in self.versions.writes(&prepared.plan, &prepared.rows).await? {
             // Another operation that is running takes its versions from the record.
-            if beginning.is_some() || self.reader.lease(&stack).await?.is_none() {
+            if beginning.is_some() || self.services.reader.lease(&stack).await?.is_none() {
                 notes.push((stack, write));
             }
         }
@@ -69,13 +69,13 @@ impl Starter {
             return Ok(writes);
         }
         let project = &prepared.plan.project;
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         for change in &prepared.file_changes {
             let stack = StackId::from(change.id.as_str());
             // A stack that requires approval keeps its file, which decides whose empty declaration deletes its resources.
-            let stored = self.reader.object(&change.id).await?;
+            let stored = self.services.reader.object(&change.id).await?;
             let is_guarded =
-                required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == stack)
+                required.stacks.keys().any(|name| self.services.conventions.stack_id(project, name) == stack)
                     && stored
                         .as_ref()
                         .is_none_or(|record| record.doc["source_file"] != change.doc["source_file"]);
@@ -103,7 +103,7 @@ impl Starter {
             return Ok(());
         }
         let project = prepared.plan.project.clone();
-        let conventions = self.conventions;
+        let conventions = self.services.conventions;
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             write_all(tx, places)?;
             confirm(tx, conventions, &project, confirms)?;

@@ -24,7 +24,7 @@ impl Starter {
         }
         let mut writes = Vec::new();
         for (stack, rows) in added {
-            let (stored, original) = StrandedRows::of(&*self.reader, &stack).await?;
+            let (stored, original) = StrandedRows::of(&*self.services.reader, &stack).await?;
             let mut record = stored.clone();
             if !record.rows.is_empty() && prepared.state_edit.is_none() {
                 let planned = planned_rows(prepared);

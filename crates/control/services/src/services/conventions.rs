@@ -3,12 +3,12 @@
 //! There are two front ends. The stacks of a forma share the targets of their project. A formation is one stack, with
 //! targets of its own.
 
-use crate::records::stack_users::StackUser;
-use async_trait::async_trait;
-use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use crate::error::ControlError;
+use crate::records::stack_users::StackUser;
 use crate::request::environment::EnvironmentName;
 use crate::types::catalog::TypeCatalog;
+use async_trait::async_trait;
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId, Step};
 use formwork_store_core::{ObjectWrite, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,14 @@
-//! The infrastructure that the use cases are built from.
+//! The context that all use cases share, and its parts.
 
 pub mod attendance;
 pub mod blocking;
+pub mod conventions;
 pub mod engine;
 pub mod notifier;
 pub mod rule_engine;
 pub mod tally;
 
+use crate::services::conventions::StackConventions;
 use crate::services::engine::{ProviderReads, RunningOperations};
 use crate::services::notifier::Notifier;
 use crate::services::tally::Tally;
@@ -17,22 +19,20 @@ use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
 use formwork_formation::Limits;
 use formwork_identity::Authenticator;
-use formwork_platform::Platform;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::Reader;
 use std::sync::Arc;
 
-/// The shared inputs of constructors, each of which clones the handles that its struct needs.
+/// The context of all use cases. Each keeps one `Arc<Services>`, and a function without state borrows it.
 ///
-/// It is only lent, is not `Clone`, and is dropped once `Control` is built, so no use case can keep it. It leaves out
-/// the engine itself, which only the `Pipeline` receives.
+/// **Architecture invariant:** it has neither the engine, nor the `Store` or the `Platform`, which write. So a function
+/// that has only the services cannot begin an operation or open a transaction.
 pub struct Services {
-    pub store: Arc<dyn Store>,
     pub reader: Arc<dyn Reader>,
     pub runs: RunningOperations,
     pub attendance: Arc<attendance::Attendance>,
     pub providers: ProviderReads,
     pub registry: Arc<Registry>,
-    pub platform: Arc<Platform>,
+    pub conventions: &'static dyn StackConventions,
     pub catalog: Arc<TypeCatalog>,
     pub schemas: Option<Arc<dyn Schemas>>,
     pub writer: Option<Arc<dyn ExtractWriter>>,

@@ -255,24 +255,23 @@ impl Catalog for TypeCatalog {
 
 /// Lists the resource types and the installed plugins.
 pub struct ResourceTypes {
-    catalog: Arc<TypeCatalog>,
-    installed: Vec<InstalledPlugin>,
+    services: Arc<Services>,
 }
 
 impl ResourceTypes {
-    pub fn new(services: &Services) -> Self {
-        Self { catalog: services.catalog.clone(), installed: services.installed.clone() }
+    pub fn new(services: &Arc<Services>) -> Self {
+        Self { services: services.clone() }
     }
 
     /// The installed plugins. Like the list of types, this is visible to every authenticated caller.
     pub fn plugins(&self) -> Vec<InstalledPlugin> {
-        self.installed.iter().map(|plugin| self.with_types(plugin)).collect()
+        self.services.installed.iter().map(|plugin| self.with_types(plugin)).collect()
     }
 
     /// Fills in the types of a plugin that serves a whole namespace, which are listed on demand.
     fn with_types(&self, plugin: &InstalledPlugin) -> InstalledPlugin {
         let mut plugin = plugin.clone();
-        if let Some(served) = self.catalog.served_in(&plugin.namespace)
+        if let Some(served) = self.services.catalog.served_in(&plugin.namespace)
             && plugin.types.is_empty()
         {
             plugin.types.extend(served.into_iter().map(|plugin_type| plugin_type.name));
@@ -285,7 +284,8 @@ impl ResourceTypes {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
     pub fn plugin(&self, name: &str) -> Result<InstalledPlugin, ControlError> {
-        self.installed
+        let installed = &self.services.installed;
+        installed
             .iter()
             .find(|plugin| plugin.name == name)
             .map(|plugin| self.with_types(plugin))
@@ -294,6 +294,6 @@ impl ResourceTypes {
 
     /// The types that exist.
     pub fn catalog(&self) -> Arc<dyn Catalog> {
-        self.catalog.clone()
+        self.services.catalog.clone()
     }
 }

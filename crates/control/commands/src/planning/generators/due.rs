@@ -3,29 +3,27 @@
 use super::holders::publishes;
 use super::resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::stacks::name_of_stack;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{ProjectId, Row, RowId};
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::shared::secrets::users::with_users;
-use formwork_engine::Clock;
 use formwork_planner::matched_rows;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::types::generator_type::{due_at, in_words};
-use formwork_store_core::Reader;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Finds the work that the schedules of generators ask for.
 pub(crate) struct RotationFinder {
+    pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
-    pub(crate) reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
 }
 
 impl RotationFinder {
-    pub(crate) fn new(services: &Services, planner: &Arc<FormaPlanner>) -> Self {
-        Self { planner: planner.clone(), reader: services.reader.clone(), clock: services.clock.clone() }
+    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
+        Self { services: services.clone(), planner: planner.clone() }
     }
 
     /// Finishes the earlier rotations of the desired generators, and begins those that are due.
@@ -66,8 +64,7 @@ impl RotationFinder {
         rotation: &PendingRotation,
     ) -> Result<bool, ControlError> {
         let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
-        let mut updated =
-            with_users(&*self.reader, &self.planner.catalog, &input.desired.project, behind.clone()).await?;
+        let mut updated = with_users(&self.services, &input.desired.project, behind.clone()).await?;
         for position in matched_rows(&input.request(&self.planner)).into_iter().flatten() {
             updated.remove(&input.rows[position].id);
         }
@@ -81,7 +78,7 @@ impl RotationFinder {
         clearance: &Clearance,
         input: &FormaPlanInput,
     ) -> Result<Vec<PendingRotation>, ControlError> {
-        let now = self.clock.now();
+        let now = self.services.clock.now();
         let mut pending = self.unfinished_elsewhere(clearance, input).await?;
         if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
             return Ok(pending);
@@ -112,7 +109,7 @@ impl RotationFinder {
 
     async fn has_no_users(&self, project: &ProjectId, generator: &Row) -> Result<bool, ControlError> {
         let own = BTreeSet::from([generator.id.clone()]);
-        Ok(with_users(&*self.reader, &self.planner.catalog, project, own).await?.len() == 1)
+        Ok(with_users(&self.services, project, own).await?.len() == 1)
     }
 
     /// The unfinished rotations of undeclared generators whose values a desired resource would publish. Without them, an apply of
@@ -134,7 +131,7 @@ impl RotationFinder {
         {
             let is_store = |row: &&&Row| {
                 row.takes_secret_of(&generator.id)
-                    && publishes(&row.type_name, row.declared_metadata(), &self.planner.catalog)
+                    && publishes(&row.type_name, row.declared_metadata(), &self.services.catalog)
             };
             let stores: Vec<&RowId> = declared.iter().filter(is_store).map(|row| &row.id).collect();
             if stores.is_empty() {
@@ -142,7 +139,7 @@ impl RotationFinder {
             }
             let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, generator)).await?;
             if stores.iter().any(|store| behind.contains(*store)) {
-                let stack = self.planner.stacks.name_of_stack(&generator.stack).await?;
+                let stack = name_of_stack(&self.services, &generator.stack).await?;
                 let address = format!("{stack}/{}", generator.label);
                 pending.push(PendingRotation {
                     generator: generator.id.clone(),

@@ -43,7 +43,7 @@ pub(crate) async fn new_followers(
     }
     let readers = input.rotations.readers.values().flatten();
     sources.extend(readers.filter(|reader| reader.is_linked).map(|reader| reader.row.id.clone()));
-    let mut followers = with_users(&*planner.reader, &planner.catalog, &plan.project, sources).await?;
+    let mut followers = with_users(&planner.services, &plan.project, sources).await?;
     if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
         return Err(ControlError::validation(format!(
             "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
@@ -66,9 +66,7 @@ impl RotationFinder {
         project: &ProjectId,
         generator: &Row,
     ) -> Result<BTreeSet<RowId>, ControlError> {
-        let catalog = &self.planner.catalog;
-        let mut users =
-            with_users(&*self.reader, catalog, project, BTreeSet::from([generator.id.clone()])).await?;
+        let mut users = with_users(&self.services, project, BTreeSet::from([generator.id.clone()])).await?;
         let sources: BTreeSet<ResourceKey> = users.values().map(key_of_row).collect();
         users.remove(&generator.id);
         if users.is_empty() {
@@ -101,7 +99,8 @@ impl RotationFinder {
         // A row is behind if a secret that is bound to the generator is planned with another value than was
         // sent.
         let mut behind = BTreeSet::new();
-        for row in users.values().filter(|row| catalog.abilities_of(&row.type_name).data_source) {
+        for row in users.values().filter(|row| self.services.catalog.abilities_of(&row.type_name).data_source)
+        {
             if has_earlier_value(&self.planner, row, &generator.id).await? {
                 behind.insert(row.id.clone());
             }

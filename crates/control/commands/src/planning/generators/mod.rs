@@ -13,7 +13,7 @@ mod readers;
 mod replacements;
 mod rotating;
 mod stand_ins;
-mod texts;
+pub(crate) mod texts;
 mod versions;
 
 pub(crate) use due::RotationFinder;
@@ -21,7 +21,6 @@ pub(crate) use followers::new_followers;
 pub(crate) use holders::{is_holder, is_inner_holder};
 pub(crate) use readers::check_readers_follow;
 pub(crate) use replacements::lost_objects;
-pub(crate) use texts::TextReader;
 
 use super::{FormaPlanInput, FormaPlanner};
 use due::{PendingRotation, PendingWork};
@@ -39,6 +38,7 @@ use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::generator_type::Settings;
 use readers::SecretReader;
 use std::collections::{BTreeMap, BTreeSet};
+use texts::restore_texts;
 
 /// The rotations in one planning.
 #[derive(Debug, Default)]
@@ -99,16 +99,17 @@ impl FormaPlanner {
         }
         let mut matched = matched_rows(&input.request(self));
         set_generations(input, &matched);
-        if self.texts.restore_texts(input, &matched).await? {
+        if restore_texts(&self.services, input, &matched).await? {
             // The texts may refer to stacks that nothing else does.
             let (rows, known) = self.stored_rows(input).await?;
             input.rows = rows;
             input.known = known;
             matched = matched_rows(&input.request(self));
         }
-        holders::prepare(input, &self.catalog);
-        stand_ins::add(input, &matched, &self.catalog).await?;
-        input.rotations.texts = texts::record(&mut input.desired, &input.rows, &self.catalog, &self.key);
+        holders::prepare(input, &self.services.catalog);
+        stand_ins::add(input, &matched, &self.services.catalog).await?;
+        input.rotations.texts =
+            texts::record(&mut input.desired, &input.rows, &self.services.catalog, &self.services.key);
         Ok(())
     }
 }

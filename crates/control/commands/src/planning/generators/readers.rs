@@ -5,7 +5,7 @@
 
 use super::holders::publishes;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::stacks::all_stacks;
+use crate::records::stacks::{all_stacks, name_of_stack};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
@@ -40,14 +40,14 @@ pub(super) async fn readers_of(
 ) -> Result<Vec<SecretReader>, ControlError> {
     let private = opened_slots(planner, generator).await?;
     let values = values_in(&private);
-    let users = with_users(&*planner.reader, &planner.catalog, project, [generator.clone()].into()).await?;
+    let users = with_users(&planner.services, project, [generator.clone()].into()).await?;
     let users: BTreeSet<RowId> = users.into_keys().collect();
     let mut readers = Vec::new();
-    for stack in all_stacks(&*planner.reader, project).await? {
+    for stack in all_stacks(&*planner.services.reader, project).await? {
         // A damaged row of another stack must not stop a rotation.
-        let rows = planner.reader.rows(&stack.id).await.unwrap_or_default();
+        let rows = planner.services.reader.rows(&stack.id).await.unwrap_or_default();
         for row in rows.iter().filter(|row| row.current.is_some() && !row.is_reaped()) {
-            let is_group = match planner.catalog.kind_of(&row.type_name) {
+            let is_group = match planner.services.catalog.kind_of(&row.type_name) {
                 ResourceKind::DataSource => false,
                 // A group that is sent the value has it for that reason.
                 ResourceKind::Group if !users.contains(&row.id) => true,
@@ -76,7 +76,7 @@ pub(super) async fn has_earlier_value(
     data_source: &Row,
     generator: &RowId,
 ) -> Result<bool, ControlError> {
-    if data_source.failure.is_none() && !may_be_unread(&*planner.reader, data_source).await? {
+    if data_source.failure.is_none() && !may_be_unread(&*planner.services.reader, data_source).await? {
         return Ok(false);
     }
     let private = opened_slots(planner, generator).await?;
@@ -138,13 +138,13 @@ pub(super) async fn waiting_groups(
     behind: BTreeSet<RowId>,
 ) -> Result<Vec<RowId>, ControlError> {
     let mut groups = Vec::new();
-    for store in with_users(&*planner.reader, &planner.catalog, project, behind).await?.into_values() {
-        if !publishes(&store.type_name, store.declared_metadata(), &planner.catalog) {
+    for store in with_users(&planner.services, project, behind).await?.into_values() {
+        if !publishes(&store.type_name, store.declared_metadata(), &planner.services.catalog) {
             continue;
         }
-        let near = planner.reader.rows(&store.stack).await?;
+        let near = planner.services.reader.rows(&store.stack).await?;
         for row in referrers_of(planner, &store, &near).await? {
-            if planner.catalog.kind_of(&row.type_name) == ResourceKind::Group
+            if planner.services.catalog.kind_of(&row.type_name) == ResourceKind::Group
                 && !row.declared_metadata().lifecycle().depends_on.is_empty()
             {
                 groups.push(row.id);
@@ -157,9 +157,9 @@ pub(super) async fn waiting_groups(
 /// The rows of any stack that have an object and refer to a row. `near` are those of its own stack.
 async fn referrers_of(planner: &FormaPlanner, source: &Row, near: &[Row]) -> Result<Vec<Row>, ControlError> {
     let mut rows: Vec<Row> = near.iter().filter(|row| row.references.contains(&source.id)).cloned().collect();
-    for (referrer, referred) in planner.reader.inbound(&source.stack).await? {
+    for (referrer, referred) in planner.services.reader.inbound(&source.stack).await? {
         if referred == source.id {
-            rows.extend(planner.reader.row(&referrer).await?);
+            rows.extend(planner.services.reader.row(&referrer).await?);
         }
     }
     rows.retain(|row| row.current.is_some());
@@ -169,8 +169,10 @@ async fn referrers_of(planner: &FormaPlanner, source: &Row, near: &[Row]) -> Res
 /// The contents of those slots of a row that are JSON.
 async fn opened_slots(planner: &FormaPlanner, row: &RowId) -> Result<Vec<Secret<Json>>, ControlError> {
     let mut opened = Vec::new();
-    for (slot, sealed) in planner.reader.row_slots(row).await? {
-        let Ok(bytes) = planner.key.open(format!("row:{row}:{slot}").as_bytes(), &sealed) else { continue };
+    for (slot, sealed) in planner.services.reader.row_slots(row).await? {
+        let Ok(bytes) = planner.services.key.open(format!("row:{row}:{slot}").as_bytes(), &sealed) else {
+            continue;
+        };
         opened.extend(serde_json::from_slice::<Json>(bytes.expose()).ok().map(Secret::new));
     }
     Ok(opened)
@@ -180,7 +182,7 @@ async fn name_for(planner: &FormaPlanner, clearance: &Clearance, row: &Row) -> R
     if !clearance.sees_row(row).await? {
         return Ok(HIDDEN_RESOURCE.to_owned());
     }
-    Ok(format!("`{}/{}`", planner.stacks.name_of_stack(&row.stack).await?, row.label))
+    Ok(format!("`{}/{}`", name_of_stack(&planner.services, &row.stack).await?, row.label))
 }
 
 impl SecretReader {

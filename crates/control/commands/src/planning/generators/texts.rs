@@ -6,8 +6,8 @@
 
 use super::{key_of_resource, key_of_row, references, referent};
 use crate::planning::FormaPlanInput;
-use crate::records::FormaStacks;
 use crate::records::from_rows::{expression, names, point_at, relabel};
+use crate::records::stacks::name_of_stack;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,
@@ -22,10 +22,8 @@ use formwork_planner::is_placeholder;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// One string of a resource.
 #[derive(Serialize, Deserialize)]
@@ -188,120 +186,102 @@ fn data_source_dependencies(
     all
 }
 
-/// Reads the texts that rows store.
-pub(crate) struct TextReader {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
-    key: InstanceKey,
+/// Puts a row's texts back wherever its declaration only keeps their values: it was rebuilt from the row, or has
+/// `keepStored`. Returns whether there were any.
+///
+/// # Errors
+/// `SECRET_UNAVAILABLE` if a resource that must follow a rotation cannot.
+pub(super) async fn restore_texts(
+    services: &Services,
+    input: &mut FormaPlanInput,
+    matched: &[Option<usize>],
+) -> Result<bool, ControlError> {
+    let addresses = PlannedAddresses::of(input, matched);
+    let FormaPlanInput { desired, rows, rotations, .. } = input;
+    let project = desired.project.clone();
+    let mut is_restored = false;
+    let resources: Vec<&mut ResourceDesired> =
+        desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
+    for (resource, position) in resources.into_iter().zip(matched) {
+        let Some(row) = position.map(|position| &rows[position]) else { continue };
+        let Some(object) = &row.current else { continue };
+        let mut keeps = false;
+        resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_placeholder(leaf));
+        if !keeps || row.declared_metadata().texts_slot().is_none() {
+            continue;
+        }
+        match texts_of(services, &project, row, &addresses).await? {
+            Some(texts) => {
+                resource.properties = restored(&resource.properties, &Path::root(), &texts, &object.sent);
+                is_restored = true;
+            }
+            None if rotations.followers.contains(&row.id) => {
+                let message = format!(
+                    "Cannot update `{}`: it has a generated value in a string that cannot be built again. Apply the \
+                     forma that declares it, then try again.",
+                    row.label
+                );
+                return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
+            }
+            None => {}
+        }
+    }
+    Ok(is_restored)
 }
 
-impl TextReader {
-    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
-    }
+/// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
+pub(crate) async fn properties_with_texts(
+    services: &Services,
+    project: &ProjectId,
+    row: &Row,
+    declared: &Expr,
+) -> Result<Expr, ControlError> {
+    let addresses = PlannedAddresses { declared: BTreeMap::new(), reconciled: BTreeSet::new() };
+    Ok(match (texts_of(services, project, row, &addresses).await?, &row.current) {
+        (Some(texts), Some(object)) => restored(declared, &Path::root(), &texts, &object.sent),
+        _ => declared.clone(),
+    })
+}
 
-    /// Puts a row's texts back wherever its declaration only keeps their values: it was rebuilt from the row, or has
-    /// `keepStored`. Returns whether there were any.
-    ///
-    /// # Errors
-    /// `SECRET_UNAVAILABLE` if a resource that must follow a rotation cannot.
-    pub(super) async fn restore_texts(
-        &self,
-        input: &mut FormaPlanInput,
-        matched: &[Option<usize>],
-    ) -> Result<bool, ControlError> {
-        let addresses = PlannedAddresses::of(input, matched);
-        let FormaPlanInput { desired, rows, rotations, .. } = input;
-        let project = desired.project.clone();
-        let mut is_restored = false;
-        let resources: Vec<&mut ResourceDesired> =
-            desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
-        for (resource, position) in resources.into_iter().zip(matched) {
-            let Some(row) = position.map(|position| &rows[position]) else { continue };
-            let Some(object) = &row.current else { continue };
-            let mut keeps = false;
-            resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_placeholder(leaf));
-            if !keeps || row.declared_metadata().texts_slot().is_none() {
-                continue;
-            }
-            match self.texts_of(&project, row, &addresses).await? {
-                Some(texts) => {
-                    resource.properties = restored(&resource.properties, &Path::root(), &texts, &object.sent);
-                    is_restored = true;
-                }
-                None if rotations.followers.contains(&row.id) => {
-                    let message = format!(
-                        "Cannot update `{}`: it has a generated value in a string that cannot be built again. Apply the \
-                         forma that declares it, then try again.",
-                        row.label
-                    );
-                    return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
-                }
-                None => {}
+/// The texts of a row, whose references name their resources as the plan does. `None` if one of those is gone.
+async fn texts_of(
+    services: &Services,
+    project: &ProjectId,
+    row: &Row,
+    addresses: &PlannedAddresses,
+) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
+    // Decrypt the row's slot.
+    let wanted = row.declared_metadata().texts_slot();
+    let slots = services.reader.row_slots(&row.id).await?;
+    let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
+    let opened = found.and_then(|(slot, sealed)| {
+        services.key.open(format!("row:{}:{slot}", row.id).as_bytes(), sealed).ok()
+    });
+    let Some(texts) = opened.and_then(|bytes| serde_json::from_slice::<Vec<StoredText>>(bytes.expose()).ok())
+    else {
+        return Ok(None);
+    };
+    // The referred resources may have been renamed or moved since the texts were stored.
+    let mut referred = Vec::new();
+    for id in &row.references {
+        if let Some(row) = services.reader.row(id).await?.filter(Row::is_live) {
+            referred.push((StackKey::new(project.clone(), name_of_stack(services, &row.stack).await?), row));
+        }
+    }
+    let referred: Vec<(StackKey, &Row)> = referred.iter().map(|(stack, row)| (stack.clone(), row)).collect();
+    let read = |mut text: StoredText| {
+        let mut declared = wire::read_value(text.declared.take(), project).ok()?;
+        let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = &mut declared else {
+            return None;
+        };
+        for part in parts {
+            if let Part::Ref(reference) = part {
+                addresses.update(reference, row, &referred)?;
             }
         }
-        Ok(is_restored)
-    }
-
-    /// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
-    pub(crate) async fn with_texts(
-        &self,
-        project: &ProjectId,
-        row: &Row,
-        declared: &Expr,
-    ) -> Result<Expr, ControlError> {
-        let addresses = PlannedAddresses { declared: BTreeMap::new(), reconciled: BTreeSet::new() };
-        Ok(match (self.texts_of(project, row, &addresses).await?, &row.current) {
-            (Some(texts), Some(object)) => restored(declared, &Path::root(), &texts, &object.sent),
-            _ => declared.clone(),
-        })
-    }
-
-    /// The texts of a row, whose references name their resources as the plan does. `None` if one of those is gone.
-    async fn texts_of(
-        &self,
-        project: &ProjectId,
-        row: &Row,
-        addresses: &PlannedAddresses,
-    ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
-        // Decrypt the row's slot.
-        let wanted = row.declared_metadata().texts_slot();
-        let slots = self.reader.row_slots(&row.id).await?;
-        let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
-        let opened = found.and_then(|(slot, sealed)| {
-            self.key.open(format!("row:{}:{slot}", row.id).as_bytes(), sealed).ok()
-        });
-        let Some(texts) =
-            opened.and_then(|bytes| serde_json::from_slice::<Vec<StoredText>>(bytes.expose()).ok())
-        else {
-            return Ok(None);
-        };
-        // The referred resources may have been renamed or moved since the texts were stored.
-        let mut referred = Vec::new();
-        for id in &row.references {
-            if let Some(row) = self.reader.row(id).await?.filter(Row::is_live) {
-                referred.push((
-                    StackKey::new(project.clone(), self.stacks.name_of_stack(&row.stack).await?),
-                    row,
-                ));
-            }
-        }
-        let referred: Vec<(StackKey, &Row)> =
-            referred.iter().map(|(stack, row)| (stack.clone(), row)).collect();
-        let read = |mut text: StoredText| {
-            let mut declared = wire::read_value(text.declared.take(), project).ok()?;
-            let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = &mut declared else {
-                return None;
-            };
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    addresses.update(reference, row, &referred)?;
-                }
-            }
-            Some((text, declared))
-        };
-        Ok(texts.into_iter().map(read).collect())
-    }
+        Some((text, declared))
+    };
+    Ok(texts.into_iter().map(read).collect())
 }
 
 /// The names of rows in a plan.

@@ -58,10 +58,10 @@ impl<'a> LocalFiles<'a> {
             let directory = properties["config"][WORKING_DIRECTORY].as_str().unwrap_or_default();
             directories.insert(label.to_string(), PathBuf::from(directory));
         }
-        let paths = planner.host.as_ref().map(|host| host.unreadable()).unwrap_or_default();
+        let paths = planner.services.host.as_ref().map(|host| host.unreadable()).unwrap_or_default();
         Self {
-            catalog: &planner.catalog,
-            key: &planner.key,
+            catalog: &planner.services.catalog,
+            key: &planner.services.key,
             rows,
             checksums: Checksums::new(paths),
             directories,

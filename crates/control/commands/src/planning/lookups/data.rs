@@ -2,16 +2,16 @@
 //! and secrets are resolved exactly as those of a declared one.
 
 use super::{LookUp, failed, too_early, values};
-use crate::planning::targets::TargetComparer;
-use crate::planning::validate::FormaValidator;
+use crate::planning::targets::target_replacements;
+use crate::planning::validate::check_valid;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::FormaStacks;
+use crate::records::lookups::was_applied;
 use crate::records::stacks::outputs::references;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Catalog as _, Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, OnFailure, Path, ProjectId, Ref,
-    RefTarget, Row, Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
+    Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
+    Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::limits::Unapplied;
@@ -21,8 +21,6 @@ use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use serde_json::json;
 use std::sync::Arc;
@@ -41,33 +39,14 @@ pub struct DataQuestion {
 
 /// Answers the lookups of data sources.
 pub struct DataLookups {
-    stacks: Arc<FormaStacks>,
+    pub(crate) services: Arc<Services>,
     planner: Arc<FormaPlanner>,
     pub(super) pipeline: Arc<Pipeline>,
-    validator: FormaValidator,
-    targets: TargetComparer,
-    pub(crate) reader: Arc<dyn Reader>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
 }
 
 impl DataLookups {
-    pub fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
-        planner: &Arc<FormaPlanner>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
-        Self {
-            stacks: stacks.clone(),
-            planner: planner.clone(),
-            pipeline: pipeline.clone(),
-            validator: FormaValidator::new(services),
-            targets: TargetComparer::new(services),
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-        }
+    pub fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { services: services.clone(), planner: planner.clone(), pipeline: pipeline.clone() }
     }
 
     /// Parses a request. No state is loaded.
@@ -97,7 +76,7 @@ impl DataLookups {
             project,
             mode: Mode::Reconcile,
             on_failure: OnFailure::Continue,
-            catalog: &*self.catalog,
+            catalog: &*self.services.catalog,
         };
         let desired = desired(&forma, &how);
         let mut all = Vec::new();
@@ -147,7 +126,7 @@ impl DataLookups {
                 self.data_question(project, request)?;
             self.check_data_source(&asked)?;
             check_references_name_stacks(&asked, &references)?;
-            let targets = self.reader.rows(&target_stack(project)).await?;
+            let targets = self.services.reader.rows(&target_stack(project)).await?;
             crate::planning::secret_settings::seal(&mut desired, &forma, &targets);
             let stored =
                 targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());
@@ -176,7 +155,9 @@ impl DataLookups {
             let is_repeated = has_no_inputs
                 || reveals
                 || Lookup::names_outline(&asked.name)
-                || is_restricted && !is_masked && self.stacks.was_applied(clearance, project, &asked).await?;
+                || is_restricted
+                    && !is_masked
+                    && was_applied(&self.services, clearance, project, &asked).await?;
             input.consultation.opinions.restricted = is_restricted;
             input.consultation.has_applied_inputs = is_repeated;
             let observer = &self.pipeline.observer;
@@ -188,11 +169,14 @@ impl DataLookups {
             check_references_exist(&asked, &input)?;
             // The rules of that type reject every declaration, so that no other way leads to it.
             if !reveals {
-                self.validator.check_valid(&forma, &input.desired, &targets)?;
+                check_valid(&self.services, &forma, &input.desired, &targets)?;
             }
             // Tell the check below whether the target is allowed to lead to another location than the recorded
             // one.
-            let place = match (self.targets.replacements(&forma, &targets)?.is_empty(), request.take_over) {
+            let place = match (
+                target_replacements(&self.services, &forma, &targets)?.is_empty(),
+                request.take_over,
+            ) {
                 (false, _) => LookupPlace::Replaced,
                 (true, true) => LookupPlace::TakenOver,
                 (true, false) => LookupPlace::Recorded,
@@ -251,7 +235,7 @@ impl DataLookups {
     /// Fails unless the type is a data source. A type whose plugin is unavailable passes, since its kind is not
     /// known.
     pub(super) fn check_data_source(&self, asked: &Lookup) -> Result<(), ControlError> {
-        match self.catalog.get(&asked.name.as_str().into()) {
+        match self.services.catalog.get(&asked.name.as_str().into()) {
             Some(rules) if rules.abilities().data_source || rules.unavailable().is_some() => Ok(()),
             Some(_) => Err(failed(
                 asked,
@@ -283,7 +267,7 @@ impl DataLookups {
                         }
                     };
                 });
-                let changed = changed_keys(&target.properties, sent, &self.key);
+                let changed = changed_keys(&target.properties, sent, &self.services.key);
                 is_comparable && changed.iter().all(|key| key != CONFIG && key != PLUGIN_NAMESPACE)
             },
         )

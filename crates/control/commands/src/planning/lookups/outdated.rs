@@ -1,41 +1,36 @@
 //! Rejects a saved plan if outputs that it looked up have changed since. That of a single forma may still create objects.
 
-use super::{DataLookups, OutputLookups, WantedOutputs};
+use super::outputs::{formation_outputs, stack_outputs};
+use super::{DataLookups, WantedOutputs};
 use crate::planning::FormaPlanner;
-use crate::records::FormaStacks;
-use crate::records::formations::names::FormationNames;
+use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
 use formwork_core_model::{Action, ErrorCode, Json, Plan, ProjectId, sha256_hex};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{HistoryKey, Reader, Record as _};
+use formwork_store_core::{HistoryKey, Record as _};
 use serde_json::json;
 use std::sync::Arc;
 
 /// Repeats the lookups of a saved plan, to find out whether it is outdated.
 pub(crate) struct SavedLookups {
+    services: Arc<Services>,
     pub(super) data: DataLookups,
-    outputs: OutputLookups,
-    formation_names: FormationNames,
     pub(super) pipeline: Arc<Pipeline>,
-    reader: Arc<dyn Reader>,
 }
 
 impl SavedLookups {
     pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
+        services: &Arc<Services>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            data: DataLookups::new(services, stacks, planner, pipeline),
-            outputs: OutputLookups::new(services, stacks),
-            formation_names: FormationNames::new(services),
+            services: services.clone(),
+            data: DataLookups::new(services, planner, pipeline),
             pipeline: pipeline.clone(),
-            reader: services.reader.clone(),
         }
     }
 
@@ -91,7 +86,8 @@ impl SavedLookups {
 
     /// Fails while an operation runs on the stack or formation of a lookup, whose outputs may be the same afterwards.
     async fn check_source_idle(&self, project: &ProjectId, lookup: &Lookup) -> Result<(), ControlError> {
-        let last = self.reader.history(&HistoryKey::of_stack(project, &lookup.name), None, 1).await?.pop();
+        let last =
+            self.services.reader.history(&HistoryKey::of_stack(project, &lookup.name), None, 1).await?.pop();
         if last
             .map(|entry| entry.operation)
             .transpose()?
@@ -113,7 +109,7 @@ impl SavedLookups {
         let mut each = Vec::new();
         if lookup.kind == LookupKind::Stack
             && let Some(record) =
-                StackDoc::load(&*self.reader, stack_id(project, &lookup.name).as_str()).await?
+                StackDoc::load(&*self.services.reader, stack_id(project, &lookup.name).as_str()).await?
         {
             let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
             for (name, declared) in &record.doc.outputs {
@@ -137,12 +133,12 @@ impl SavedLookups {
     ) -> Result<Option<Json>, ControlError> {
         let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
         let answer = if lookup.kind == LookupKind::Stack {
-            self.outputs.stack_outputs(None, project, wanted).await
+            stack_outputs(&self.services, None, project, wanted).await
         } else {
-            let Some(outputs) = self.formation_names.active_outputs(project, &lookup.name).await? else {
+            let Some(outputs) = active_outputs(&self.services, project, &lookup.name).await? else {
                 return Ok(None);
             };
-            self.outputs.formation_outputs(wanted, outputs)
+            formation_outputs(&self.services, wanted, outputs)
         };
         match answer {
             Ok(answer) => Ok(Some(answer.values)),

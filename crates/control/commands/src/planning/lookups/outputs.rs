@@ -5,7 +5,7 @@
 //! declared as a secret is stored sealed.
 
 use super::{LookUp, failed, too_early, values};
-use crate::records::FormaStacks;
+use crate::records::stacks::known_stack;
 use crate::records::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
 use formwork_core_model::{
@@ -15,11 +15,9 @@ use formwork_deploy::authorise::{Clearance, Effect, Effects};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Reader;
 use indexmap::IndexMap;
 use serde::Deserialize as _;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// A formation stores this in place of a secret output. A forma must not take it for the value.
 const MASK: &str = "***";
@@ -68,112 +66,101 @@ pub(super) fn withheld_output(key: &InstanceKey) -> Stored {
     Stored::Leaf(StoredLeaf::Digest(digest_of(key, &Json::Null)))
 }
 
-/// Answers the lookups of outputs, without their secrets.
-pub struct OutputLookups {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
-    key: InstanceKey,
+/// Answers a lookup from the stored outputs of a formation.
+pub fn formation_outputs(
+    services: &Services,
+    wanted: WantedOutputs,
+    outputs: Json,
+) -> Result<Lookup, ControlError> {
+    let Json::Object(outputs) = outputs else {
+        return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
+    };
+    let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
+    let answer =
+        |value: Json| if value == MASK { withheld_output(&services.key) } else { Stored::Plain(value) };
+    let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
+    wanted.into_answer(&Stored::object(outputs), Vec::new())
 }
 
-impl OutputLookups {
-    pub fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone(), key: services.key.clone() }
-    }
+/// Resolves the wanted outputs of a stack against the state.
+///
+/// # Errors
+/// `FORBIDDEN` for the stack or one that its outputs refer to; `VALIDATION_FAILED` if an output has no value.
+pub async fn read_outputs(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    request: &LookUp,
+) -> Result<Lookup, ControlError> {
+    let wanted = WantedOutputs::of(request)?;
+    clearance.authorise(Effect::Refer(request.name.clone()).into()).await?;
+    stack_outputs(services, Some(clearance), project, wanted).await
+}
 
-    /// Answers a lookup from the stored outputs of a formation.
-    pub fn formation_outputs(&self, wanted: WantedOutputs, outputs: Json) -> Result<Lookup, ControlError> {
-        let Json::Object(outputs) = outputs else {
-            return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
+/// Answers a lookup of a stack. `reader` is the caller who gets the answer, if anyone does.
+pub(super) async fn stack_outputs(
+    services: &Services,
+    reader: Option<&Clearance>,
+    project: &ProjectId,
+    wanted: WantedOutputs,
+) -> Result<Lookup, ControlError> {
+    let label = &wanted.asked.name;
+    let Some(record) = known_stack(services, project, label).await?.record else {
+        let hint =
+            "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
+        return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
+    };
+    let doc = record.doc;
+    let mut outputs = IndexMap::new();
+    let mut rows = StackRows::new();
+    let mut cross_stack_references = Vec::new();
+    for (name, stored) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && !is_sealed(stored)) {
+        let unavailable = || {
+            let why = format!("`{name}` refers to something that does not exist yet or is changing");
+            let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
+            failed(&wanted.asked, &why, &hint)
         };
-        let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
-        let answer =
-            |value: Json| if value == MASK { withheld_output(&self.key) } else { Stored::Plain(value) };
-        let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
-        wanted.into_answer(&Stored::object(outputs), Vec::new())
-    }
-
-    /// Resolves the wanted outputs of a stack against the state.
-    ///
-    /// # Errors
-    /// `FORBIDDEN` for the stack or one that its outputs refer to; `VALIDATION_FAILED` if an output has no value.
-    pub async fn read_outputs(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        request: &LookUp,
-    ) -> Result<Lookup, ControlError> {
-        let wanted = WantedOutputs::of(request)?;
-        clearance.authorise(Effect::Refer(request.name.clone()).into()).await?;
-        self.stack_outputs(Some(clearance), project, wanted).await
-    }
-
-    /// Answers a lookup of a stack. `reader` is the caller who gets the answer, if anyone does.
-    pub(super) async fn stack_outputs(
-        &self,
-        reader: Option<&Clearance>,
-        project: &ProjectId,
-        wanted: WantedOutputs,
-    ) -> Result<Lookup, ControlError> {
-        let label = &wanted.asked.name;
-        let Some(record) = self.stacks.known_stack(project, label).await?.record else {
-            let hint =
-                "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
-            return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
-        };
-        let doc = record.doc;
-        let mut outputs = IndexMap::new();
-        let mut rows = StackRows::new();
-        let mut cross_stack_references = Vec::new();
-        for (name, stored) in
-            doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && !is_sealed(stored))
-        {
-            let unavailable = || {
-                let why = format!("`{name}` refers to something that does not exist yet or is changing");
-                let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
-                failed(&wanted.asked, &why, &hint)
-            };
-            let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
-            // An output may reveal values of other stacks, so the caller must be allowed to refer to those too.
-            if let Some(clearance) = reader {
-                let mut effects = Effects::default();
-                effects.add_shown(label, &declared);
-                clearance.authorise(effects).await?;
-            }
-            for reference in references(&declared) {
-                let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
-                if !rows.contains_key(&*stack.name) {
-                    rows.insert(
-                        stack.name.to_string(),
-                        self.reader.rows(&stack_id(project, &stack.name)).await?,
-                    );
-                }
-                // Fail if the resource is missing, or has an `intent`: a provider call whose outcome is not known yet.
-                // Otherwise a default in the output's expression could hide that the value is only pending.
-                if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {
-                    return Err(unavailable());
-                }
-                if *stack.name != **label {
-                    cross_stack_references.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
-                }
-            }
-            if doc.unconfirmed_outputs.contains(name) {
-                let why = format!("the apply that declared `{name}` has not succeeded");
-                let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
-                return Err(failed(&wanted.asked, &why, &hint));
-            }
-            // An output that is not declared as a secret is withheld too if it refers to one.
-            if refers_to_secret(&rows, &declared) {
-                outputs.insert(name.as_str().into(), withheld_output(&self.key));
-                continue;
-            }
-            // Evaluate the declaration with the non-secret values of the rows.
-            let value = resolved(&declared, &|reference: &Ref| shown(&rows, reference));
-            outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
+        let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
+        // An output may reveal values of other stacks, so the caller must be allowed to refer to those too.
+        if let Some(clearance) = reader {
+            let mut effects = Effects::default();
+            effects.add_shown(label, &declared);
+            clearance.authorise(effects).await?;
         }
-        // Sealed outputs are never decrypted here.
-        for (name, _) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && is_sealed(stored)) {
-            outputs.insert(name.as_str().into(), withheld_output(&self.key));
+        for reference in references(&declared) {
+            let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
+            if !rows.contains_key(&*stack.name) {
+                rows.insert(
+                    stack.name.to_string(),
+                    services.reader.rows(&stack_id(project, &stack.name)).await?,
+                );
+            }
+            // Fail if the resource is missing, or has an `intent`: a provider call whose outcome is not known yet.
+            // Otherwise a default in the output's expression could hide that the value is only pending.
+            if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {
+                return Err(unavailable());
+            }
+            if *stack.name != **label {
+                cross_stack_references.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
+            }
         }
-        wanted.into_answer(&Stored::object(outputs), cross_stack_references)
+        if doc.unconfirmed_outputs.contains(name) {
+            let why = format!("the apply that declared `{name}` has not succeeded");
+            let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
+            return Err(failed(&wanted.asked, &why, &hint));
+        }
+        // An output that is not declared as a secret is withheld too if it refers to one.
+        if refers_to_secret(&rows, &declared) {
+            outputs.insert(name.as_str().into(), withheld_output(&services.key));
+            continue;
+        }
+        // Evaluate the declaration with the non-secret values of the rows.
+        let value = resolved(&declared, &|reference: &Ref| shown(&rows, reference));
+        outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
     }
+    // Sealed outputs are never decrypted here.
+    for (name, _) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && is_sealed(stored)) {
+        outputs.insert(name.as_str().into(), withheld_output(&services.key));
+    }
+    wanted.into_answer(&Stored::object(outputs), cross_stack_references)
 }

@@ -26,7 +26,7 @@ impl DataLookups {
         let mut effects = Vec::new();
         for row in self.pipeline.locator.owners(&type_name.into(), &id.into()).await? {
             if row.target().map(TargetName::as_str) == asked.target.as_deref()
-                && let Some(stack) = StackDoc::load(&*self.reader, row.stack.as_str()).await?
+                && let Some(stack) = StackDoc::load(&*self.services.reader, row.stack.as_str()).await?
                 && stack_id(project, &stack.doc.label) == row.stack
             {
                 let reference = format!("{}/{}", stack.doc.label, row.label);
@@ -58,7 +58,7 @@ impl DataLookups {
 
     /// Whether the caller has the data directory's own token, as without a server. The targets' credentials are then theirs.
     async fn owns_data_directory(&self, clearance: &Clearance) -> Result<bool, ControlError> {
-        let object = self.reader.object(clearance.actor.as_str()).await?;
+        let object = self.services.reader.object(clearance.actor.as_str()).await?;
         let token = object.filter(|object| object.type_name == tokens::TYPE).map(TokenRecord::decode);
         Ok(clearance.is_unlimited() && token.and_then(Result::ok).is_some_and(|token| token.is_local_admin()))
     }

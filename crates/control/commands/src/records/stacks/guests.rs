@@ -3,13 +3,13 @@
 //! Any stack may refer to a policy, so a guest must not block the policy's owners from changing it. Nor may those owners
 //! gain control of the guest. If the author of a change may not apply all guests, they keep their present version.
 
-use super::policies::{PolicyDoc, users_of};
+use super::policies::{PolicyDoc, policy_docs, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
-use crate::records::FormaStacks;
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::PolicyView;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -54,78 +54,78 @@ impl NamedPolicies {
     }
 }
 
-impl FormaStacks {
-    /// Loads the named policies of a project.
-    pub async fn policies_in(&self, project: &ProjectId) -> Result<NamedPolicies, ControlError> {
-        let docs = self.policy_docs(project).await?;
-        Ok(NamedPolicies(docs.into_iter().map(|doc| (doc.label.clone(), doc)).collect()))
-    }
+/// Loads the named policies of a project.
+pub async fn policies_in(services: &Services, project: &ProjectId) -> Result<NamedPolicies, ControlError> {
+    let docs = policy_docs(services, project).await?;
+    Ok(NamedPolicies(docs.into_iter().map(|doc| (doc.label.clone(), doc)).collect()))
+}
 
-    /// The effect of changing a named policy for the stacks that are not its guests.
-    pub(crate) async fn policy_change(
-        &self,
-        label: &str,
-        named: &NamedPolicies,
-        stacks: &[StackRecord],
-        destroys: bool,
-    ) -> Result<Effect, ControlError> {
-        let is_owner = |stack: &&StackRecord| {
-            stack.doc.shared_policies().any(|used| used == label) && !stack.doc.guest_of.contains_key(label)
-        };
-        let users = stacks.iter().filter(is_owner).map(|stack| stack.doc.label.clone()).collect();
-        let keeper = match named.get(label).and_then(|doc| doc.author.as_ref()) {
-            Some(author) => Some(author.keeper.clone().checked(&self.authenticator, self.clock.now()).await?),
-            None => None,
-        };
-        Ok(Effect::Policy { label: label.to_owned(), users, keeper, destroys })
-    }
-
-    /// The version with which a caller's stack becomes a guest of a policy; `None` if the caller may change that policy.
-    pub(crate) async fn version_as_guest(
-        &self,
-        clearance: &Clearance,
-        label: &str,
-        named: &NamedPolicies,
-        stacks: &[StackRecord],
-    ) -> Result<Option<GuestVersion>, ControlError> {
-        let policy = named.get(label).map(|doc| doc.policy.clone());
-        // A reference to a policy that does not exist must not reserve its label.
-        let is_owner = match policy {
-            Some(_) => clearance.would_allow(self.policy_change(label, named, stacks, false).await?).await?,
-            None => clearance.may_destroy_all(),
-        };
-        Ok((!is_owner).then(|| GuestVersion { generation: named.generation(label), policy }))
-    }
-
-    /// A warning for each guest that still uses an earlier version of a named policy.
-    pub(crate) async fn earlier_versions(
-        &self,
-        project: &ProjectId,
-        stacks: &[NamedStack],
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut guests = NamedStack::docs(stacks);
-        guests.retain(|stack| !stack.guest_of.is_empty());
-        if guests.is_empty() {
-            return Ok(Vec::new());
+/// The effect of changing a named policy for the stacks that are not its guests.
+pub(crate) async fn policy_change(
+    services: &Services,
+    label: &str,
+    named: &NamedPolicies,
+    stacks: &[StackRecord],
+    destroys: bool,
+) -> Result<Effect, ControlError> {
+    let is_owner = |stack: &&StackRecord| {
+        stack.doc.shared_policies().any(|used| used == label) && !stack.doc.guest_of.contains_key(label)
+    };
+    let users = stacks.iter().filter(is_owner).map(|stack| stack.doc.label.clone()).collect();
+    let keeper = match named.get(label).and_then(|doc| doc.author.as_ref()) {
+        Some(author) => {
+            Some(author.keeper.clone().checked(&services.authenticator, services.clock.now()).await?)
         }
-        let named = self.policies_in(project).await?;
-        let mut warnings = Vec::new();
-        for stack in &guests {
-            let is_behind =
-                |label: &&str| named.version_for(stack, label) != named.get(label).map(|doc| &doc.policy);
-            for label in stack.shared_policies().filter(is_behind) {
-                let message = format!(
-                    "The stack `{}` does not follow the latest change to the policy `{label}`, whose author may not apply it",
-                    stack.label
-                );
-                let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message);
-                warnings.push(
-                    warning.hint("to follow it, apply the stack once without that policy, and then with it"),
-                );
-            }
-        }
-        Ok(warnings)
+        None => None,
+    };
+    Ok(Effect::Policy { label: label.to_owned(), users, keeper, destroys })
+}
+
+/// The version with which a caller's stack becomes a guest of a policy; `None` if the caller may change that policy.
+pub(crate) async fn version_as_guest(
+    services: &Services,
+    clearance: &Clearance,
+    label: &str,
+    named: &NamedPolicies,
+    stacks: &[StackRecord],
+) -> Result<Option<GuestVersion>, ControlError> {
+    let policy = named.get(label).map(|doc| doc.policy.clone());
+    // A reference to a policy that does not exist must not reserve its label.
+    let is_owner = match policy {
+        Some(_) => clearance.would_allow(policy_change(services, label, named, stacks, false).await?).await?,
+        None => clearance.may_destroy_all(),
+    };
+    Ok((!is_owner).then(|| GuestVersion { generation: named.generation(label), policy }))
+}
+
+/// A warning for each guest that still uses an earlier version of a named policy.
+pub(crate) async fn earlier_versions(
+    services: &Services,
+    project: &ProjectId,
+    stacks: &[NamedStack],
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let mut guests = NamedStack::docs(stacks);
+    guests.retain(|stack| !stack.guest_of.is_empty());
+    if guests.is_empty() {
+        return Ok(Vec::new());
     }
+    let named = policies_in(services, project).await?;
+    let mut warnings = Vec::new();
+    for stack in &guests {
+        let is_behind =
+            |label: &&str| named.version_for(stack, label) != named.get(label).map(|doc| &doc.policy);
+        for label in stack.shared_policies().filter(is_behind) {
+            let message = format!(
+                "The stack `{}` does not follow the latest change to the policy `{label}`, whose author may not apply it",
+                stack.label
+            );
+            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["Stacks"]), message);
+            warnings.push(
+                warning.hint("to follow it, apply the stack once without that policy, and then with it"),
+            );
+        }
+    }
+    Ok(warnings)
 }
 
 /// The latest version of a policy that acts on all guests, once a caller has changed the policy to `changed`.

@@ -5,7 +5,7 @@
 
 pub(crate) mod dependents;
 pub mod expiry;
-pub(crate) mod guests;
+pub mod guests;
 pub mod origin;
 pub mod outputs;
 pub mod paused;
@@ -17,7 +17,6 @@ mod unconfirmed_outputs;
 mod unconfirmed_safeguards;
 pub(crate) mod upstreams;
 
-use super::FormaStacks;
 use super::effects::Author;
 use super::selection::{Owner, covers_stack};
 use formwork_access::authorise;
@@ -36,11 +35,13 @@ use formwork_services::error::ControlError;
 use formwork_services::query::{Query, Searchable};
 use formwork_services::records::damaged::reported;
 use formwork_services::request::environment::EnvironmentName;
+use formwork_services::services::Services;
 use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
     StackFacet, StoreError, StoredObject, StoredRecord, TargetUse, UniqueKey, UnreadableRecord, UseFilter,
 };
 use guests::GuestVersion;
+use secret_outputs::sealed_outputs;
 use serde::{Deserialize, Serialize};
 use settings::SettingChange;
 use std::borrow::Cow;
@@ -288,245 +289,253 @@ impl From<StoredRecord<StackDoc>> for StackRecord {
     }
 }
 
-impl FormaStacks {
-    /// The stacks of a project whose label matches the query's `field`, ordered by label. If the query lists exact
-    /// labels, only those records are read.
-    pub async fn stack_records(
-        &self,
-        project: &ProjectId,
-        query: &Query,
-        field: &str,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        let mut records = match query.only(field) {
-            Some(labels) => self.stacks_named(project, labels).await?,
-            None => all_stacks(&*self.reader, project).await?,
-        };
-        records.retain(|record| query.allows(field, &record.doc.label));
-        records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
-        Ok(records)
-    }
+/// The stacks of a project whose label matches the query's `field`, ordered by label. If the query lists exact
+/// labels, only those records are read.
+pub async fn stack_records(
+    services: &Services,
+    project: &ProjectId,
+    query: &Query,
+    field: &str,
+) -> Result<Vec<StackRecord>, ControlError> {
+    let mut records = match query.only(field) {
+        Some(labels) => stacks_named(services, project, labels).await?,
+        None => all_stacks(&*services.reader, project).await?,
+    };
+    records.retain(|record| query.allows(field, &record.doc.label));
+    records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+    Ok(records)
+}
 
-    /// The stacks of a project that can be read, ordered by label. The others are logged, so that background work goes on.
-    pub async fn readable_stacks(&self, project: &ProjectId) -> Result<Vec<StackRecord>, ControlError> {
-        Ok(readable(self.reader.objects(&stacks_of(project)).await?.items))
-    }
+/// The stacks of a project that can be read, ordered by label. The others are logged, so that background work goes on.
+pub async fn readable_stacks(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<Vec<StackRecord>, ControlError> {
+    Ok(readable(services.reader.objects(&stacks_of(project)).await?.items))
+}
 
-    /// Those of them that have policies.
-    pub async fn readable_with_policies(
-        &self,
-        project: &ProjectId,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        Ok(readable(self.reader.objects(&StackFacet::HasPolicies.query(project)).await?.items))
-    }
+/// Those of them that have policies.
+pub async fn readable_with_policies(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<Vec<StackRecord>, ControlError> {
+    Ok(readable(services.reader.objects(&StackFacet::HasPolicies.query(project)).await?.items))
+}
 
-    /// Those of them that have, or may have, a resource of one of these types.
-    pub async fn readable_with_types(
-        &self,
-        project: &ProjectId,
-        types: Vec<TypeName>,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        let uses = self.reader.target_uses(project, UseFilter::Types(types)).await?;
-        Ok(readable(records_among(&*self.reader, &uses).await?))
-    }
+/// Those of them that have, or may have, a resource of one of these types.
+pub async fn readable_with_types(
+    services: &Services,
+    project: &ProjectId,
+    types: Vec<TypeName>,
+) -> Result<Vec<StackRecord>, ControlError> {
+    let uses = services.reader.target_uses(project, UseFilter::Types(types)).await?;
+    Ok(readable(records_among(&*services.reader, &uses).await?))
+}
 
-    /// The records of those of these labels that exist.
-    pub(crate) async fn stacks_named(
-        &self,
-        project: &ProjectId,
-        labels: Vec<&str>,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        let ids: Vec<String> = labels.into_iter().map(|label| stack_id(project, label).to_string()).collect();
-        let objects = self.reader.objects_by_id(&ids).await?.into_values();
-        Ok(objects.map(StackRecord::decode).collect::<Result<_, _>>()?)
-    }
+/// The records of those of these labels that exist.
+pub(crate) async fn stacks_named(
+    services: &Services,
+    project: &ProjectId,
+    labels: Vec<&str>,
+) -> Result<Vec<StackRecord>, ControlError> {
+    let ids: Vec<String> = labels.into_iter().map(|label| stack_id(project, label).to_string()).collect();
+    let objects = services.reader.objects_by_id(&ids).await?.into_values();
+    Ok(objects.map(StackRecord::decode).collect::<Result<_, _>>()?)
+}
 
-    /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
-    pub(crate) async fn known_stacks(
-        &self,
-        desired: &Desired,
-        forma: &Forma,
-    ) -> Result<Vec<NamedStack>, ControlError> {
-        let mut known: Vec<NamedStack> = Vec::new();
-        for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-            known.push(self.known_stack(&desired.project, &stack.key.name).await?);
-        }
-        let with_outputs = forma.all_outputs().filter_map(|output| output.stack);
-        let mut labels: Vec<&str> =
-            forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
-        labels.dedup();
-        for label in labels {
-            if known.iter().all(|known| known.label != label) {
-                let without_resources = self.known_stack(&desired.project, label).await?;
-                if without_resources.record.is_some() {
-                    known.push(without_resources);
-                }
+/// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
+pub(crate) async fn known_stacks(
+    services: &Services,
+    desired: &Desired,
+    forma: &Forma,
+) -> Result<Vec<NamedStack>, ControlError> {
+    let mut known: Vec<NamedStack> = Vec::new();
+    for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+        known.push(known_stack(services, &desired.project, &stack.key.name).await?);
+    }
+    let with_outputs = forma.all_outputs().filter_map(|output| output.stack);
+    let mut labels: Vec<&str> = forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
+    labels.dedup();
+    for label in labels {
+        if known.iter().all(|known| known.label != label) {
+            let without_resources = known_stack(services, &desired.project, label).await?;
+            if without_resources.record.is_some() {
+                known.push(without_resources);
             }
         }
-        Ok(known)
     }
+    Ok(known)
+}
 
-    /// Loads a stack by its label. One that does not exist has no record.
-    pub async fn known_stack(&self, project: &ProjectId, label: &str) -> Result<NamedStack, ControlError> {
-        let id = stack_id(project, label);
-        let record = StackDoc::load(&*self.reader, id.as_str()).await?.map(StackRecord::from);
-        Ok(NamedStack {
-            label: label.to_owned(),
-            id,
-            record,
-            inherited: None,
-            added_flags: Safeguards::default(),
-        })
+/// Loads a stack by its label. One that does not exist has no record.
+pub async fn known_stack(
+    services: &Services,
+    project: &ProjectId,
+    label: &str,
+) -> Result<NamedStack, ControlError> {
+    let id = stack_id(project, label);
+    let record = StackDoc::load(&*services.reader, id.as_str()).await?.map(StackRecord::from);
+    Ok(NamedStack {
+        label: label.to_owned(),
+        id,
+        record,
+        inherited: None,
+        added_flags: Safeguards::default(),
+    })
+}
+
+/// Loads several stacks by label, including those that do not exist.
+pub(crate) async fn stacks_labelled(
+    services: &Services,
+    project: &ProjectId,
+    labels: &BTreeSet<String>,
+) -> Result<Vec<NamedStack>, ControlError> {
+    let mut known = Vec::new();
+    for label in labels {
+        known.push(known_stack(services, project, label).await?);
     }
+    Ok(known)
+}
 
-    /// Loads several stacks by label, including those that do not exist.
-    pub(crate) async fn stacks_labelled(
-        &self,
-        project: &ProjectId,
-        labels: &BTreeSet<String>,
-    ) -> Result<Vec<NamedStack>, ControlError> {
-        let mut known = Vec::new();
-        for label in labels {
-            known.push(self.known_stack(project, label).await?);
+/// The writes that update stack records to match a forma. `shared` holds the named policies.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
+pub(super) fn record_writes(
+    services: &Services,
+    forma: &Forma,
+    mode: Mode,
+    origin: &origin::Origin,
+    plan: &Plan,
+    known: &[NamedStack],
+    shared: &BTreeMap<String, Json>,
+) -> Result<RecordChanges, ControlError> {
+    let mut writes = Vec::new();
+    let mut settings = Vec::new();
+    let references = ReferenceNames::of(&plan.steps);
+    for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
+        let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
+        let origin = origin.of_stack(forma, label);
+        let before = stack.doc().or(inherited.as_ref()).cloned();
+        let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
+        after.safeguards = added_flags.or(after.safeguards);
+        let declared_outputs = outputs::declared(forma, label);
+        after.outputs.extend(declared_outputs.clone());
+        after.outputs.extend(sealed_outputs(services, forma, label, id, before.as_ref()));
+        let mut before = before.unwrap_or_default();
+        outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
+        // The record is written when the operation begins, so new outputs and safeguards are marked until it
+        // succeeds.
+        unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
+        unconfirmed_safeguards::mark(forma, mode, plan, id, &mut before, &mut after);
+        let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
+        // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
+        let records_origin = mode == Mode::Reconcile
+            && (record.is_none()
+                || origin.takes_over(&before)
+                || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+                || !SettingChange::of_stack(&before, &after, shared, &references, place).is_empty());
+        if mode == Mode::Patch
+            && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+        {
+            super::lookups::keep_capabilities(forma, label, &mut after.lookups);
         }
-        Ok(known)
-    }
-
-    /// The writes that update stack records to match a forma. `shared` holds the named policies.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
-    pub(super) fn record_writes(
-        &self,
-        forma: &Forma,
-        mode: Mode,
-        origin: &origin::Origin,
-        plan: &Plan,
-        known: &[NamedStack],
-        shared: &BTreeMap<String, Json>,
-    ) -> Result<RecordChanges, ControlError> {
-        let mut writes = Vec::new();
-        let mut settings = Vec::new();
-        let references = ReferenceNames::of(&plan.steps);
-        for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
-            let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
-            let origin = origin.of_stack(forma, label);
-            let before = stack.doc().or(inherited.as_ref()).cloned();
-            let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
-            after.safeguards = added_flags.or(after.safeguards);
-            let declared_outputs = outputs::declared(forma, label);
-            after.outputs.extend(declared_outputs.clone());
-            after.outputs.extend(self.sealed_outputs(forma, label, id, before.as_ref()));
-            let mut before = before.unwrap_or_default();
-            outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
-            // The record is written when the operation begins, so new outputs and safeguards are marked until it
-            // succeeds.
-            unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
-            unconfirmed_safeguards::mark(forma, mode, plan, id, &mut before, &mut after);
-            let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
-            // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
-            let records_origin = mode == Mode::Reconcile
-                && (record.is_none()
-                    || origin.takes_over(&before)
-                    || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
-                    || !SettingChange::of_stack(&before, &after, shared, &references, place).is_empty());
-            if mode == Mode::Patch
-                && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+        if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
+            root_states::record(forma, label, &mut after.root_states);
+        }
+        if records_origin {
+            origin.record(&mut after);
+            upstreams::record(forma, &mut after);
+            after.source_inputs = inputs_digest(services, forma.inputs_of(label));
+            after.lookups = super::lookups::kept(forma, label);
+            if forma.resources.iter().any(|resource| *resource.stack == **label) {
+                after.resources_file.clone_from(&after.source_file);
+            } else if origin.takes_over(&before)
+                || after.resources_file == after.source_file && after.source_inputs != before.source_inputs
             {
-                super::lookups::keep_capabilities(forma, label, &mut after.lookups);
+                // Under another owner or with other variables, this file has not declared the resources.
+                after.resources_file = None;
             }
-            if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
-                root_states::record(forma, label, &mut after.root_states);
+            // The other resources are still those of the earlier file.
+            let is_partial = !forma.selection.only.is_empty() || !forma.selection.exclude.is_empty();
+            if is_partial && before.resources_file.is_some() && !origin.may_take_over() {
+                after.source_file.clone_from(&before.source_file);
+                after.resources_file.clone_from(&before.resources_file);
             }
-            if records_origin {
-                origin.record(&mut after);
-                upstreams::record(forma, &mut after);
-                after.source_inputs = self.inputs_digest(forma.inputs_of(label));
-                after.lookups = super::lookups::kept(forma, label);
-                if forma.resources.iter().any(|resource| *resource.stack == **label) {
-                    after.resources_file.clone_from(&after.source_file);
-                } else if origin.takes_over(&before)
-                    || after.resources_file == after.source_file
-                        && after.source_inputs != before.source_inputs
-                {
-                    // Under another owner or with other variables, this file has not declared the resources.
-                    after.resources_file = None;
-                }
-                // The other resources are still those of the earlier file.
-                let is_partial = !forma.selection.only.is_empty() || !forma.selection.exclude.is_empty();
-                if is_partial && before.resources_file.is_some() && !origin.may_take_over() {
-                    after.source_file.clone_from(&before.source_file);
-                    after.resources_file.clone_from(&before.resources_file);
-                }
-            }
-            after.source_environment = origin.environment_after(mode, &before);
-            let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
-            let is_same_origin = before.source_file == after.source_file
-                && before.source_inputs == after.source_inputs
-                && before.resources_file == after.resources_file;
-            let is_same_otherwise = before.lookups == after.lookups
-                && before.after == after.after
-                && before.root_states == after.root_states
-                && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
-            if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {
-                continue;
-            }
-            settings.extend(changes);
-            writes.push(stack.write(&plan.project, &after));
         }
-        Ok(RecordChanges { writes, settings })
-    }
-
-    /// The digest of a forma's variables, as the record of a stack keeps it.
-    pub(crate) fn inputs_digest(&self, inputs: Option<&SourceInputs>) -> Option<Digest> {
-        inputs.map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
-    }
-
-    /// The [records](Self::stack_records) that the caller may list, in the environment that it has selected.
-    pub async fn visible_stacks(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        query: &Query,
-        field: &str,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        let stacks = self.stack_records(project, query, field).await?;
-        listable(principal, project, stacks, &query.only(field).unwrap_or_default())
-    }
-
-    /// The label of a stack or the name of a formation; the id if it has no record.
-    pub(crate) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
-        if is_target_stack(stack) {
-            return Ok(TARGET_STACK.to_owned());
+        after.source_environment = origin.environment_after(mode, &before);
+        let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
+        let is_same_origin = before.source_file == after.source_file
+            && before.source_inputs == after.source_inputs
+            && before.resources_file == after.resources_file;
+        let is_same_otherwise = before.lookups == after.lookups
+            && before.after == after.after
+            && before.root_states == after.root_states
+            && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
+        if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {
+            continue;
         }
-        let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
-        let member = if record.type_name == STACK { "label" } else { "name" };
-        let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
-        Ok(name.to_owned())
+        settings.extend(changes);
+        writes.push(stack.write(&plan.project, &after));
     }
+    Ok(RecordChanges { writes, settings })
+}
 
-    /// The label of each of these stacks with its rows, which are read at once.
-    pub async fn with_rows(&self, stacks: Vec<StackRecord>) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
-        let ids: Vec<StackId> = stacks.iter().map(|stack| stack.id.clone()).collect();
-        let mut rows = self.reader.rows_of_stacks(&ids).await?.into_iter().peekable();
-        let mut all = Vec::new();
-        for stack in stacks {
-            let own = std::iter::from_fn(|| rows.next_if(|row| row.stack == stack.id)).collect();
-            all.push((stack.doc.label, own));
-        }
-        Ok(all)
-    }
+/// The digest of a forma's variables, as the record of a stack keeps it.
+pub(crate) fn inputs_digest(services: &Services, inputs: Option<&SourceInputs>) -> Option<Digest> {
+    inputs.map(|inputs| digest_of(&services.key, &Json::from(inputs.digest.as_str())))
+}
 
-    /// The rows of all of a project's stacks, by label.
-    pub(crate) async fn stack_rows(
-        &self,
-        project: &ProjectId,
-    ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
-        let _phase = progress::enter(Phase::LoadingState);
-        // Dependents of a destroyed resource may be in any stack.
-        let mut all = self.with_rows(self.stack_records(project, &Query::default(), "stack").await?).await?;
-        all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
-        Ok(all)
+/// The [records](stack_records) that the caller may list, in the environment that it has selected.
+pub async fn visible_stacks(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+    query: &Query,
+    field: &str,
+) -> Result<Vec<StackRecord>, ControlError> {
+    let stacks = stack_records(services, project, query, field).await?;
+    listable(principal, project, stacks, &query.only(field).unwrap_or_default())
+}
+
+/// The label of a stack or the name of a formation; the id if it has no record.
+pub(crate) async fn name_of_stack(services: &Services, stack: &StackId) -> Result<String, ControlError> {
+    if is_target_stack(stack) {
+        return Ok(TARGET_STACK.to_owned());
     }
+    let Some(record) = services.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
+    let member = if record.type_name == STACK { "label" } else { "name" };
+    let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
+    Ok(name.to_owned())
+}
+
+/// The label of each of these stacks with its rows, which are read at once.
+pub async fn stacks_with_rows(
+    services: &Services,
+    stacks: Vec<StackRecord>,
+) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+    let ids: Vec<StackId> = stacks.iter().map(|stack| stack.id.clone()).collect();
+    let mut rows = services.reader.rows_of_stacks(&ids).await?.into_iter().peekable();
+    let mut all = Vec::new();
+    for stack in stacks {
+        let own = std::iter::from_fn(|| rows.next_if(|row| row.stack == stack.id)).collect();
+        all.push((stack.doc.label, own));
+    }
+    Ok(all)
+}
+
+/// The rows of all of a project's stacks, by label.
+pub(crate) async fn stack_rows(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+    let _phase = progress::enter(Phase::LoadingState);
+    // Dependents of a destroyed resource may be in any stack.
+    let mut all =
+        stacks_with_rows(services, stack_records(services, project, &Query::default(), "stack").await?)
+            .await?;
+    all.push((TARGET_STACK.to_owned(), services.reader.rows(&target_stack(project)).await?));
+    Ok(all)
 }
 
 /// Keeps the stacks that the caller may list, in the environment that it has selected. `named` are those that its request

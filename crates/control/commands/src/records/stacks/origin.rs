@@ -2,8 +2,7 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
-use super::{NamedStack, StackDoc, StackRecord, stacks_with};
-use crate::records::FormaStacks;
+use super::{NamedStack, StackDoc, StackRecord, stacks_labelled, stacks_with};
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Mode, Path, ProjectId, Row, RowId};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
@@ -12,6 +11,7 @@ use formwork_forma_model::{Forma, Part, PartOwner};
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
+use formwork_services::services::Services;
 use formwork_store_core::{Reader, StackFacet};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -364,7 +364,7 @@ impl Owners {
 /// [`Origin::check_deletes`] for a plan. A replacement counts only in the stacks that `forma` names, and an object that a
 /// patch has added belongs to no file.
 pub(crate) async fn check_plan_deletes(
-    stacks: &FormaStacks,
+    services: &Services,
     context: &GuardContext<'_>,
     forma: Option<&Forma>,
 ) -> Result<(), ControlError> {
@@ -381,7 +381,7 @@ pub(crate) async fn check_plan_deletes(
             *labels.entry(label().to_owned()).or_insert(true) &= is_added;
         }
     }
-    let losing = stacks.stacks_labelled(&plan.project, &labels.keys().cloned().collect()).await?;
+    let losing = stacks_labelled(services, &plan.project, &labels.keys().cloned().collect()).await?;
     let mut losing = NamedStack::docs(&losing);
     for stack in losing.iter_mut().filter(|stack| labels.get(&stack.label) == Some(&true)) {
         stack.resources_file = None;

@@ -4,7 +4,6 @@
 
 use super::secret_outputs::{is_sealed, is_storable};
 use super::stack_labels;
-use crate::records::FormaStacks;
 use crate::records::address::Address;
 use crate::records::misspelt_stacks::StackLabels;
 use formwork_access::authorise;
@@ -20,6 +19,7 @@ use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_identity::Principal;
 use formwork_planner::{ReferenceNames, referred_operand};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -242,123 +242,115 @@ pub(crate) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row
     rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_referred)
 }
 
-impl FormaStacks {
-    /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
-    pub(crate) async fn load_referred(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        value: &Expr,
-        rows: &mut StackRows,
-    ) -> Result<(), ControlError> {
-        for reference in references(value) {
-            if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
-                && !rows.contains_key(&*stack.name)
-                && authorise::may(principal, &stack_request(LIST, project, &stack.name))
-            {
-                rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
-            }
+/// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
+pub(crate) async fn load_referred(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+    value: &Expr,
+    rows: &mut StackRows,
+) -> Result<(), ControlError> {
+    for reference in references(value) {
+        if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
+            && !rows.contains_key(&*stack.name)
+            && authorise::may(principal, &stack_request(LIST, project, &stack.name))
+        {
+            rows.insert(stack.name.to_string(), services.reader.rows(&stack_id(project, &stack.name)).await?);
         }
-        Ok(())
     }
+    Ok(())
+}
 
-    /// Checks the outputs of a forma. Returns a warning for each secret one that is left out.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
-    /// output that is a warning.
-    pub(crate) async fn check_outputs(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        forma: &Forma,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let is_declared = |reference: &Ref| {
-            let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else {
-                return false;
-            };
-            let mut of_label = forma
-                .resources
-                .iter()
-                .filter(|resource| resource.label == *label && resource.stack == stack.name);
-            of_label.any(|resource| type_name.as_ref().is_none_or(|name| *name == resource.type_name))
+/// Checks the outputs of a forma. Returns a warning for each secret one that is left out.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
+/// output that is a warning.
+pub(crate) async fn check_outputs(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+    forma: &Forma,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let is_declared = |reference: &Ref| {
+        let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else {
+            return false;
         };
-        let mut found = Diagnostics::default();
-        let mut rows = StackRows::new();
-        let mut referred = BTreeSet::new();
-        for Output { name, value, path, .. } in forma.all_outputs() {
-            let place = forma.source_map.place(&path);
-            if is_secret(value) && !is_storable(value) {
-                let message = format!(
-                    "The output `{name}` is left out, because it holds a secret that is set only once"
-                );
-                let warning = Diagnostic::warning(ErrorCode::ExposedCredential, path, message);
-                found
-                    .push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
-                continue;
-            }
-            let elsewhere: Vec<Ref> =
-                references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
-            if !elsewhere.is_empty() {
-                self.load_referred(principal, project, value, &mut rows).await?;
-            }
-            if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
-                let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
-                // A top-level `outputs` may be a helper value of a forma that is older than outputs.
-                let report: fn(ErrorCode, Path, String) -> Diagnostic =
-                    if Path::of(["Stacks"]).contains(&path) {
-                        Diagnostic::error
-                    } else {
-                        Diagnostic::warning
-                    };
-                let mut diagnostic = report(ErrorCode::UnknownReference, path, message).at(place);
-                if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
-                    referred.insert(stack.name.to_string());
-                    diagnostic.detail =
-                        Some(DiagnosticDetail::MissingInStack { stack: stack.name.to_string().into() });
-                }
-                found.push(diagnostic);
-            }
+        let mut of_label = forma
+            .resources
+            .iter()
+            .filter(|resource| resource.label == *label && resource.stack == stack.name);
+        of_label.any(|resource| type_name.as_ref().is_none_or(|name| *name == resource.type_name))
+    };
+    let mut found = Diagnostics::default();
+    let mut rows = StackRows::new();
+    let mut referred = BTreeSet::new();
+    for Output { name, value, path, .. } in forma.all_outputs() {
+        let place = forma.source_map.place(&path);
+        if is_secret(value) && !is_storable(value) {
+            let message =
+                format!("The output `{name}` is left out, because it holds a secret that is set only once");
+            let warning = Diagnostic::warning(ErrorCode::ExposedCredential, path, message);
+            found.push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
+            continue;
         }
-        let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {
-            Err(ControlError::invalid_template(&found))
-        } else {
-            Ok(found.iter().cloned().collect())
-        };
-        // Suggest a stack for each missing one, in the error or in the warnings.
-        if !referred.is_empty() {
-            let reported = match &mut outcome {
-                Ok(warnings) => warnings,
-                Err(error) => &mut error.diagnostics,
-            };
-            let labels = StackLabels { declared: stack_labels(forma), referred };
-            labels.suggest(self, principal, project, reported).await?;
+        let elsewhere: Vec<Ref> =
+            references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
+        if !elsewhere.is_empty() {
+            load_referred(services, principal, project, value, &mut rows).await?;
         }
-        outcome
+        if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
+            let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
+            // A top-level `outputs` may be a helper value of a forma that is older than outputs.
+            let report: fn(ErrorCode, Path, String) -> Diagnostic =
+                if Path::of(["Stacks"]).contains(&path) { Diagnostic::error } else { Diagnostic::warning };
+            let mut diagnostic = report(ErrorCode::UnknownReference, path, message).at(place);
+            if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
+                referred.insert(stack.name.to_string());
+                diagnostic.detail =
+                    Some(DiagnosticDetail::MissingInStack { stack: stack.name.to_string().into() });
+            }
+            found.push(diagnostic);
+        }
     }
+    let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {
+        Err(ControlError::invalid_template(&found))
+    } else {
+        Ok(found.iter().cloned().collect())
+    };
+    // Suggest a stack for each missing one, in the error or in the warnings.
+    if !referred.is_empty() {
+        let reported = match &mut outcome {
+            Ok(warnings) => warnings,
+            Err(error) => &mut error.diagnostics,
+        };
+        let labels = StackLabels { declared: stack_labels(forma), referred };
+        labels.suggest(services, principal, project, reported).await?;
+    }
+    outcome
+}
 
-    /// The stored outputs that a forma of the caller could declare again, and the names of the others.
-    pub async fn declarable_outputs(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        stored: OutputDeclarations,
-    ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
-        let mut outputs = Vec::new();
-        let mut others = Vec::new();
-        let mut rows = StackRows::new();
-        for (name, value) in stored {
-            let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
-            if let Some(value) = &value {
-                self.load_referred(principal, project, value, &mut rows).await?;
-            }
-            match value
-                .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
-            {
-                Some(value) => outputs.push((name.into(), value)),
-                None => others.push(name),
-            }
+/// The stored outputs that a forma of the caller could declare again, and the names of the others.
+pub async fn declarable_outputs(
+    services: &Services,
+    principal: &Principal,
+    project: &ProjectId,
+    stored: OutputDeclarations,
+) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
+    let mut outputs = Vec::new();
+    let mut others = Vec::new();
+    let mut rows = StackRows::new();
+    for (name, value) in stored {
+        let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
+        if let Some(value) = &value {
+            load_referred(services, principal, project, value, &mut rows).await?;
         }
-        Ok((outputs, others))
+        match value
+            .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
+        {
+            Some(value) => outputs.push((name.into(), value)),
+            None => others.push(name),
+        }
     }
+    Ok((outputs, others))
 }

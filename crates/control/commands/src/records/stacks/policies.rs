@@ -5,12 +5,12 @@
 use super::guests::GuestVersion;
 use super::origin::Origin;
 use super::settings::SettingChange;
-use super::{NamedStack, RecordChanges, StackRecord, stacks_with};
-use crate::records::FormaStacks;
+use super::{NamedStack, RecordChanges, StackRecord, record_writes, stacks_with};
 use crate::records::effects::Author;
 use formwork_core_model::{Json, Mode, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::{Forma, PolicyView};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{
     Link, NewObject, ObjectChange, ObjectWrite, Reader, Record, StackFacet, StoreError, UniqueKey,
 };
@@ -46,101 +46,109 @@ impl Record for PolicyDoc {
     }
 }
 
-impl FormaStacks {
-    /// The changes that an apply makes to the records of stacks and policies.
-    pub(crate) async fn records_for(
-        &self,
-        forma: &Forma,
-        mode: Mode,
-        origin: &Origin,
-        stacks: &[NamedStack],
-        plan: &Plan,
-    ) -> Result<RecordChanges, ControlError> {
-        let project = &plan.project;
-        let mut shared = self.named_policies(project).await?;
-        shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let mut records = self.record_writes(forma, mode, origin, plan, stacks, &shared)?;
-        records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
-        let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
-        records.writes.extend(writes);
-        records.settings.extend(settings);
-        // Sort, so that the order of declarations does not affect the plan.
-        records.settings.sort_by(|left, right| {
-            (&left.stack, &left.kind, &left.name).cmp(&(&right.stack, &right.kind, &right.name))
-        });
-        Ok(records)
-    }
+/// The changes that an apply makes to the records of stacks and policies.
+pub(crate) async fn records_for(
+    services: &Services,
+    forma: &Forma,
+    mode: Mode,
+    origin: &Origin,
+    stacks: &[NamedStack],
+    plan: &Plan,
+) -> Result<RecordChanges, ControlError> {
+    let project = &plan.project;
+    let mut shared = named_policies(services, project).await?;
+    shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
+    let mut records = record_writes(services, forma, mode, origin, plan, stacks, &shared)?;
+    records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
+    let RecordChanges { writes, settings } = policy_writes(services, project, forma).await?;
+    records.writes.extend(writes);
+    records.settings.extend(settings);
+    // Sort, so that the order of declarations does not affect the plan.
+    records.settings.sort_by(|left, right| {
+        (&left.stack, &left.kind, &left.name).cmp(&(&right.stack, &right.kind, &right.name))
+    });
+    Ok(records)
+}
 
-    /// The writes that create or update a forma's named policies. Undeclared policies stay, since the stacks of other
-    /// formae may refer to them.
-    async fn policy_writes(&self, project: &ProjectId, forma: &Forma) -> Result<RecordChanges, ControlError> {
-        let mut writes = Vec::new();
-        let mut settings = Vec::new();
-        for policy in &forma.policies {
-            let id = id_of(project, &policy.label);
-            let after = PolicyDoc {
-                label: policy.label.to_string(),
-                policy: policy.config.clone(),
-                author: None,
-                for_guests: None,
-            };
-            let record = PolicyDoc::load(&*self.reader, &id).await?;
-            let values = [record.as_ref().map(|record| &record.doc.policy), Some(&after.policy)];
-            let place = forma.source_map.place(&policy.path);
-            let Some(mut change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else {
-                continue;
-            };
-            let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
-            change.name_users(&users_of(&policy.label, &stacks).collect::<Vec<_>>());
-            settings.push(change);
-            writes.push(after.write(&id, Some(project), record.as_ref().map(|record| &record.original)));
+/// The writes that create or update a forma's named policies. Undeclared policies stay, since the stacks of other
+/// formae may refer to them.
+async fn policy_writes(
+    services: &Services,
+    project: &ProjectId,
+    forma: &Forma,
+) -> Result<RecordChanges, ControlError> {
+    let mut writes = Vec::new();
+    let mut settings = Vec::new();
+    for policy in &forma.policies {
+        let id = id_of(project, &policy.label);
+        let after = PolicyDoc {
+            label: policy.label.to_string(),
+            policy: policy.config.clone(),
+            author: None,
+            for_guests: None,
+        };
+        let record = PolicyDoc::load(&*services.reader, &id).await?;
+        let values = [record.as_ref().map(|record| &record.doc.policy), Some(&after.policy)];
+        let place = forma.source_map.place(&policy.path);
+        let Some(mut change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else {
+            continue;
+        };
+        let stacks = stacks_with(&*services.reader, project, StackFacet::HasPolicies).await?;
+        change.name_users(&users_of(&policy.label, &stacks).collect::<Vec<_>>());
+        settings.push(change);
+        writes.push(after.write(&id, Some(project), record.as_ref().map(|record| &record.original)));
+    }
+    Ok(RecordChanges { writes, settings })
+}
+
+/// The writes that delete a destroyed forma's named policies, except those that a surviving stack refers to.
+/// `remains` reports whether a stack survives.
+///
+/// # Errors
+/// Store errors.
+pub(crate) async fn policy_deletions(
+    services: &Services,
+    project: &ProjectId,
+    forma: &Forma,
+    remains: impl Fn(&str) -> bool,
+) -> Result<RecordChanges, ControlError> {
+    if forma.policies.is_empty() {
+        return Ok(RecordChanges::default());
+    }
+    let stacks = stacks_with(&*services.reader, project, StackFacet::HasPolicies).await?;
+    let used: BTreeSet<&str> = stacks
+        .iter()
+        .filter(|stack| remains(&stack.doc.label))
+        .flat_map(|stack| stack.doc.shared_policies())
+        .collect();
+    let mut writes = Vec::new();
+    let mut settings = Vec::new();
+    for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
+        let id = id_of(project, &policy.label);
+        if let Some(record) = PolicyDoc::load(&*services.reader, &id).await? {
+            let before = record.doc.policy;
+            settings.extend(SettingChange::policy(None, [Some(&before), None], &BTreeMap::new(), None));
+            writes.push(ObjectWrite::Delete { id });
         }
-        Ok(RecordChanges { writes, settings })
     }
+    Ok(RecordChanges { writes, settings })
+}
 
-    /// The writes that delete a destroyed forma's named policies, except those that a surviving stack refers to.
-    /// `remains` reports whether a stack survives.
-    ///
-    /// # Errors
-    /// Store errors.
-    pub(crate) async fn policy_deletions(
-        &self,
-        project: &ProjectId,
-        forma: &Forma,
-        remains: impl Fn(&str) -> bool,
-    ) -> Result<RecordChanges, ControlError> {
-        if forma.policies.is_empty() {
-            return Ok(RecordChanges::default());
-        }
-        let stacks = stacks_with(&*self.reader, project, StackFacet::HasPolicies).await?;
-        let used: BTreeSet<&str> = stacks
-            .iter()
-            .filter(|stack| remains(&stack.doc.label))
-            .flat_map(|stack| stack.doc.shared_policies())
-            .collect();
-        let mut writes = Vec::new();
-        let mut settings = Vec::new();
-        for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
-            let id = id_of(project, &policy.label);
-            if let Some(record) = PolicyDoc::load(&*self.reader, &id).await? {
-                let before = record.doc.policy;
-                settings.extend(SettingChange::policy(None, [Some(&before), None], &BTreeMap::new(), None));
-                writes.push(ObjectWrite::Delete { id });
-            }
-        }
-        Ok(RecordChanges { writes, settings })
-    }
+/// The named policies of a project in a forma's wire format, by label.
+pub async fn named_policies(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<BTreeMap<String, Json>, ControlError> {
+    Ok(policy_docs(services, project).await?.into_iter().map(|doc| (doc.label, doc.policy)).collect())
+}
 
-    /// The named policies of a project in a forma's wire format, by label.
-    pub async fn named_policies(&self, project: &ProjectId) -> Result<BTreeMap<String, Json>, ControlError> {
-        Ok(self.policy_docs(project).await?.into_iter().map(|doc| (doc.label, doc.policy)).collect())
-    }
-
-    /// The records of all named policies of a project.
-    pub(crate) async fn policy_docs(&self, project: &ProjectId) -> Result<Vec<PolicyDoc>, ControlError> {
-        let query = PolicyDoc::query().in_project(project).linked(listed());
-        Ok(PolicyDoc::list(&*self.reader, &query).await?.map(|record| record.doc).items)
-    }
+/// The records of all named policies of a project.
+pub(crate) async fn policy_docs(
+    services: &Services,
+    project: &ProjectId,
+) -> Result<Vec<PolicyDoc>, ControlError> {
+    let query = PolicyDoc::query().in_project(project).linked(listed());
+    Ok(PolicyDoc::list(&*services.reader, &query).await?.map(|record| record.doc).items)
 }
 
 /// The labels of the stacks that refer to a named policy, whether or not it exists.

@@ -10,10 +10,9 @@ use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::{Forma, ImportedRoot, RootCandidate, RootState, StateQuestion, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{Link, Reader, Record as _};
+use formwork_store_core::{Link, Record as _};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The most stacks that a question reads when it can only name examples.
 const MAX_EXAMPLES: usize = 5;
@@ -86,122 +85,110 @@ fn root_of(row: &Row) -> Option<&Object> {
         .filter(|object| is_module_call(&row.type_name) && CallView::of(&object.sent).is_root())
 }
 
-/// Finds the roots that have taken the place of a state.
-pub struct ImportedRoots {
-    reader: Arc<dyn Reader>,
+/// The roots that have taken the place of a state, or else some that may have.
+///
+/// # Errors
+/// The store fails.
+pub async fn find_imported_root(
+    services: &Services,
+    clearance: &Clearance,
+    project: &ProjectId,
+    question: &StateQuestion,
+) -> Result<Vec<ImportedRoot>, ControlError> {
+    let mut roots = Vec::new();
+    if let Some(address) = &question.address {
+        roots = recorded_roots(services, project, question, address, MAX_MATCHES).await?;
+    }
+    for candidate in question.candidates.iter().take(MAX_MATCHES) {
+        if roots.iter().all(|(stack, _)| *stack != candidate.stack) {
+            let row = confirmed_root(services, project, question, candidate).await?;
+            roots.extend(row.map(|row| (candidate.stack.clone(), row)));
+        }
+    }
+    let is_match = !roots.is_empty();
+    if !is_match {
+        let description = match (&question.backend, &question.address) {
+            (Some(backend), Some(_)) => without_key(backend),
+            (Some(backend), None) => backend.clone(),
+            (None, _) => ANY_BACKEND.to_owned(),
+        };
+        roots = recorded_roots(services, project, question, &description, MAX_EXAMPLES).await?;
+    }
+    let mut answers = Vec::new();
+    for (stack, row) in roots {
+        if !clearance.would_allow(Effect::Refer(stack.clone())).await? {
+            answers.push(ImportedRoot { is_match, ..ImportedRoot::default() });
+            continue;
+        }
+        let types = root_of(&row).and_then(|object| object.echo.at(&Path::of([OUTPUT_TYPES])));
+        let output_types = types.and_then(Stored::into_plain).unwrap_or_default();
+        answers.push(ImportedRoot {
+            stack: Some(stack),
+            label: row.label.to_string(),
+            is_match,
+            output_types,
+        });
+    }
+    Ok(answers)
 }
 
-impl ImportedRoots {
-    pub fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone() }
-    }
-
-    /// The roots that have taken the place of a state, or else some that may have.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn find(
-        &self,
-        clearance: &Clearance,
-        project: &ProjectId,
-        question: &StateQuestion,
-    ) -> Result<Vec<ImportedRoot>, ControlError> {
-        let mut roots = Vec::new();
-        if let Some(address) = &question.address {
-            roots = self.recorded_roots(project, question, address, MAX_MATCHES).await?;
-        }
-        for candidate in question.candidates.iter().take(MAX_MATCHES) {
-            if roots.iter().all(|(stack, _)| *stack != candidate.stack) {
-                let row = self.confirmed_root(project, question, candidate).await?;
-                roots.extend(row.map(|row| (candidate.stack.clone(), row)));
-            }
-        }
-        let is_match = !roots.is_empty();
-        if !is_match {
-            let description = match (&question.backend, &question.address) {
-                (Some(backend), Some(_)) => without_key(backend),
-                (Some(backend), None) => backend.clone(),
-                (None, _) => ANY_BACKEND.to_owned(),
-            };
-            roots = self.recorded_roots(project, question, &description, MAX_EXAMPLES).await?;
-        }
-        let mut answers = Vec::new();
-        for (stack, row) in roots {
-            if !clearance.would_allow(Effect::Refer(stack.clone())).await? {
-                answers.push(ImportedRoot { is_match, ..ImportedRoot::default() });
-                continue;
-            }
-            let types = root_of(&row).and_then(|object| object.echo.at(&Path::of([OUTPUT_TYPES])));
-            let output_types = types.and_then(Stored::into_plain).unwrap_or_default();
-            answers.push(ImportedRoot {
-                stack: Some(stack),
-                label: row.label.to_string(),
-                is_match,
-                output_types,
-            });
-        }
-        Ok(answers)
-    }
-
-    /// The roots whose states have a [link](links) to this description, each with the label of its stack.
-    async fn recorded_roots(
-        &self,
-        project: &ProjectId,
-        question: &StateQuestion,
-        description: &str,
-        limit: usize,
-    ) -> Result<Vec<(String, Row)>, ControlError> {
-        let link = link_to(description);
-        let query = StackDoc::query().in_project(project).linked(link.clone()).page(limit, 0);
-        let mut roots = Vec::new();
-        for StackRecord { id, doc, .. } in
-            StackDoc::list(&*self.reader, &query).await?.map(StackRecord::from).items
+/// The roots whose states have a [link](links) to this description, each with the label of its stack.
+async fn recorded_roots(
+    services: &Services,
+    project: &ProjectId,
+    question: &StateQuestion,
+    description: &str,
+    limit: usize,
+) -> Result<Vec<(String, Row)>, ControlError> {
+    let link = link_to(description);
+    let query = StackDoc::query().in_project(project).linked(link.clone()).page(limit, 0);
+    let mut roots = Vec::new();
+    for StackRecord { id, doc, .. } in
+        StackDoc::list(&*services.reader, &query).await?.map(StackRecord::from).items
+    {
+        if let (Some(projects), Some(own)) = (&question.projects, &doc.source_project)
+            && !projects.contains(own)
         {
-            if let (Some(projects), Some(own)) = (&question.projects, &doc.source_project)
-                && !projects.contains(own)
-            {
-                continue;
-            }
-            // After `state rm`, the state is Terraform's again.
-            for row in self.reader.rows(&id).await?.into_iter().filter(|row| root_of(row).is_some()) {
-                let mut own = doc.root_states.clone();
-                own.retain(|label, _| label == row.label.as_str());
-                if links(&own).contains(&link) {
-                    roots.push((doc.label.clone(), row));
-                }
+            continue;
+        }
+        // After `state rm`, the state is Terraform's again.
+        for row in services.reader.rows(&id).await?.into_iter().filter(|row| root_of(row).is_some()) {
+            let mut own = doc.root_states.clone();
+            own.retain(|label, _| label == row.label.as_str());
+            if links(&own).contains(&link) {
+                roots.push((doc.label.clone(), row));
             }
         }
-        Ok(roots)
     }
+    Ok(roots)
+}
 
-    /// The row of a candidate, if its stack has that root and no record says that it came from another state. A record of a
-    /// file says nothing, since the root may have moved within its repository.
-    async fn confirmed_root(
-        &self,
-        project: &ProjectId,
-        question: &StateQuestion,
-        candidate: &RootCandidate,
-    ) -> Result<Option<Row>, ControlError> {
-        let id = stack_id(project, &candidate.stack);
-        let record = StackDoc::load(&*self.reader, id.as_str()).await?;
-        let Some(record) = record.filter(|own| own.doc.source_project.as_ref() == Some(&candidate.project))
-        else {
-            return Ok(None);
-        };
-        let is_meant = |row: &Row| {
-            let recorded = record.doc.root_states.get(row.label.as_str());
-            let is_other = recorded.is_some_and(|own| {
-                question.backend.as_ref() != Some(&own.backend)
-                    || own.address.is_some() && own.backend != "local"
-            });
-            let call = root_of(row).map(|object| CallView::of(&object.sent));
-            !is_other
-                && call.is_some_and(|call| {
-                    call.source() == Some(&candidate.source) && call.workspace() == Some(&candidate.workspace)
-                })
-        };
-        Ok(self.reader.rows(&id).await?.into_iter().find(is_meant))
-    }
+/// The row of a candidate, if its stack has that root and no record says that it came from another state. A record of a
+/// file says nothing, since the root may have moved within its repository.
+async fn confirmed_root(
+    services: &Services,
+    project: &ProjectId,
+    question: &StateQuestion,
+    candidate: &RootCandidate,
+) -> Result<Option<Row>, ControlError> {
+    let id = stack_id(project, &candidate.stack);
+    let record = StackDoc::load(&*services.reader, id.as_str()).await?;
+    let Some(record) = record.filter(|own| own.doc.source_project.as_ref() == Some(&candidate.project))
+    else {
+        return Ok(None);
+    };
+    let is_meant = |row: &Row| {
+        let recorded = record.doc.root_states.get(row.label.as_str());
+        let is_other = recorded.is_some_and(|own| {
+            question.backend.as_ref() != Some(&own.backend) || own.address.is_some() && own.backend != "local"
+        });
+        let call = root_of(row).map(|object| CallView::of(&object.sent));
+        !is_other
+            && call.is_some_and(|call| {
+                call.source() == Some(&candidate.source) && call.workspace() == Some(&candidate.workspace)
+            })
+    };
+    Ok(services.reader.rows(&id).await?.into_iter().find(is_meant))
 }
 
 #[cfg(test)]

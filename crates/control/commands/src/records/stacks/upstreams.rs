@@ -1,12 +1,12 @@
 //! Finds the stacks that a stack comes after: those whose outputs it looks up, and its declared dependencies.
 
 use super::outputs::references;
-use super::{StackDoc, labels_of, stack_labels};
-use crate::records::FormaStacks;
+use super::{StackDoc, known_stack, labels_of, stack_labels};
 use formwork_core_model::{Handover, Json, Plan, ProjectId, RefTarget};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::BTreeSet;
 
 /// Orders the stacks of a merged forma's plan as its files say. The order also holds through its unchanged stacks.
@@ -31,39 +31,37 @@ pub(crate) fn record(forma: &Forma, doc: &mut StackDoc) {
     }
 }
 
-impl FormaStacks {
-    /// Orders the stacks of a plan as they were applied, and as `forma` declares them now. The order also holds through
-    /// stacks outside the plan.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub(crate) async fn order_as_applied(
-        &self,
-        forma: Option<&Forma>,
-        plan: &mut Plan,
-        handover: &mut Handover,
-    ) -> Result<(), ControlError> {
-        let project = &plan.project;
-        let labels = labels_of(plan);
-        if labels.len() < 2 {
-            return Ok(());
-        }
-        let mut walk = Walk::new(project, labels);
-        while let Some(label) = walk.next_stack() {
-            let mut upstreams = BTreeSet::new();
-            if let Some(doc) = self.known_stack(project, &label).await?.doc() {
-                upstreams.extend(doc.after.iter().cloned());
-                upstreams.extend(looked_up(&doc.lookups, project));
-                upstreams.extend(looked_up(&doc.unconfirmed_lookups, project));
-            }
-            if let Some(part) = forma.and_then(|forma| forma.part_of(&label)) {
-                upstreams.extend(of_part(part, project));
-            }
-            walk.add(&label, upstreams);
-        }
-        order_stacks(plan, handover, &walk.found);
-        Ok(())
+/// Orders the stacks of a plan as they were applied, and as `forma` declares them now. The order also holds through
+/// stacks outside the plan.
+///
+/// # Errors
+/// The store fails.
+pub(crate) async fn order_as_applied(
+    services: &Services,
+    forma: Option<&Forma>,
+    plan: &mut Plan,
+    handover: &mut Handover,
+) -> Result<(), ControlError> {
+    let project = &plan.project;
+    let labels = labels_of(plan);
+    if labels.len() < 2 {
+        return Ok(());
     }
+    let mut walk = Walk::new(project, labels);
+    while let Some(label) = walk.next_stack() {
+        let mut upstreams = BTreeSet::new();
+        if let Some(doc) = known_stack(services, project, &label).await?.doc() {
+            upstreams.extend(doc.after.iter().cloned());
+            upstreams.extend(looked_up(&doc.lookups, project));
+            upstreams.extend(looked_up(&doc.unconfirmed_lookups, project));
+        }
+        if let Some(part) = forma.and_then(|forma| forma.part_of(&label)) {
+            upstreams.extend(of_part(part, project));
+        }
+        walk.add(&label, upstreams);
+    }
+    order_stacks(plan, handover, &walk.found);
+    Ok(())
 }
 
 /// The stacks of other files that a file comes after.

@@ -3,7 +3,6 @@
 
 use super::outputs::{PresentOutputs, looked_up_names, used_value};
 use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
-use crate::records::FormaStacks;
 use crate::records::stacks::StackDoc;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
@@ -12,6 +11,7 @@ use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -77,10 +77,10 @@ pub struct Upstreams<'a> {
 }
 
 impl<'a> Upstreams<'a> {
-    pub fn new(stacks: &'a FormaStacks, project: &'a ProjectId) -> Self {
+    pub fn new(services: &'a Services, project: &'a ProjectId) -> Self {
         Self {
-            reader: &*stacks.reader,
-            key: &stacks.key,
+            reader: &*services.reader,
+            key: &services.key,
             project,
             outputs: BTreeMap::new(),
             rows: BTreeMap::new(),

@@ -5,13 +5,13 @@
 //! stores its lookups with its side records.
 
 use super::behind::Upstreams;
-use crate::records::FormaStacks;
-use crate::records::stacks::{StackDoc, StackRecord, policies, stack_labels, upstreams};
+use crate::records::stacks::{StackDoc, StackRecord, known_stack, policies, stack_labels, upstreams};
 use formwork_core_model::{Action, Mode, Plan, RowId, StackId};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{ObjectWrite, Record as _, encode_over};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -57,15 +57,15 @@ pub(crate) fn declared_stacks(forma: &Forma, plan: &Plan) -> BTreeSet<StackId> {
 
 /// Adds to the plan of an apply the writes that record the values which its stacks take from others.
 pub(crate) async fn catch_up(
-    stacks: &FormaStacks,
+    services: &Services,
     forma: &Forma,
     mode: Mode,
     prepared: &mut PreparedPlan,
 ) -> Result<(), ControlError> {
-    let reader = &*stacks.reader;
+    let reader = &*services.reader;
     let project = &prepared.plan.project;
     for label in stack_labels(forma) {
-        let Some(stored) = stacks.known_stack(project, &label).await?.record else { continue };
+        let Some(stored) = known_stack(services, project, &label).await?.record else { continue };
         let writes = prepared.records.iter_mut().filter_map(|write| match write {
             ObjectWrite::Update(change) => Some(change),
             _ => None,
@@ -75,7 +75,7 @@ pub(crate) async fn catch_up(
             Some(change) => StackDoc::from_document(&change.id, &change.doc)?,
             None => stored.doc.clone(),
         };
-        let doc = caught_up(stacks, forma, mode, &prepared.plan, &stored, planned.clone()).await?;
+        let doc = caught_up(services, forma, mode, &prepared.plan, &stored, planned.clone()).await?;
         if doc == planned {
             continue;
         }
@@ -91,7 +91,7 @@ pub(crate) async fn catch_up(
 
 /// Completes the record that a plan would leave a stack with.
 async fn caught_up(
-    stacks: &FormaStacks,
+    services: &Services,
     forma: &Forma,
     mode: Mode,
     plan: &Plan,
@@ -118,8 +118,8 @@ async fn caught_up(
             .filter(|step| step.action != Action::Record)
             .filter_map(|step| step.row.existing())
             .collect();
-        let rows = stacks.reader.rows(&stored.id).await?;
-        let stale = Upstreams::new(stacks, &plan.project).stale_values(&rows).await?;
+        let rows = services.reader.rows(&stored.id).await?;
+        let stale = Upstreams::new(services, &plan.project).stale_values(&rows).await?;
         doc.taken.accepted =
             stale.into_iter().filter(|value| !written.contains(&value.row)).map(|value| value.mark).collect();
     }

@@ -2,8 +2,8 @@
 
 use super::references::{overlaps, property};
 use formwork_core_model::{Action, Json, Object, Patch, PatchOp, Path, Plan, Planned, Ref, Step, same};
-use formwork_services::records::stack_users::ValueEffect;
 use formwork_planner::{is_create_only, renames_object};
+use formwork_services::records::stack_users::ValueEffect;
 
 /// The value that a reference has after a plan which changes it.
 #[derive(Debug)]

@@ -10,11 +10,11 @@ use formwork_core_model::{
     Action, DeletionPolicy, InputLeaf, InputPart, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref,
     RefTarget, Row, RowId, RowRef, StackId, Step, StoredLeaf, is_target_stack,
 };
-use formwork_services::records::stack_users::{StackUser, UsingStack, ValueEffect};
 use formwork_deploy::shared::steps::deletes_for_good;
 use formwork_engine_core::{resolve_outputs, shown_by};
 use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_services::error::ControlError;
+use formwork_services::records::stack_users::{StackUser, UsingStack, ValueEffect};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _};
 use std::collections::{BTreeMap, BTreeSet};
 

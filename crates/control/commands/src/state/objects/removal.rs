@@ -49,7 +49,7 @@ impl State {
             let removed = answer.edited.removed.iter();
             let patch =
                 removed.flat_map(|address| ObjectChange::new(address, InnerAction::Forget).to_patch());
-            edited.add_to(prepared, &self.catalog).patch = Patch::Final(patch.collect());
+            edited.add_to(prepared, &self.services.catalog).patch = Patch::Final(patch.collect());
         }
         Ok(())
     }

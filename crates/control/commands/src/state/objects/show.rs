@@ -34,7 +34,7 @@ impl State {
     ) -> Result<(), ControlError> {
         let (stack, row) = &*listed;
         let applies = row.is_unready()
-            && self.catalog.is_group(&row.type_name)
+            && self.services.catalog.is_group(&row.type_name)
             && authorise::may(principal, &stack_request(PLAN, project, stack));
         if !applies {
             return Ok(());

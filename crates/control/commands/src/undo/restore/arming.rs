@@ -102,10 +102,10 @@ impl Restorer {
             return Ok(());
         }
         let secrets = self.earlier_secrets(clearance, prepared).await?;
-        let warnings = limits::warnings(prepared, &self.catalog, &secrets.lost);
+        let warnings = limits::warnings(prepared, &self.services.catalog, &secrets.lost);
         prepared.warnings.extend(warnings);
         if intent == Intent::Run {
-            let records = EarlierRecords::before(&*self.reader, prepared).await?;
+            let records = EarlierRecords::before(&*self.services.reader, prepared).await?;
             let data_sources = data_sources(prepared);
             let inputs = RestoreInputs {
                 secrets: secrets.found,
@@ -115,7 +115,7 @@ impl Restorer {
                 data_sources,
                 options: options.clone(),
             };
-            prepared.restore_inputs = Some(inputs.seal(&self.key, &prepared.plan.project));
+            prepared.restore_inputs = Some(inputs.seal(&self.services.key, &prepared.plan.project));
         }
         Ok(())
     }

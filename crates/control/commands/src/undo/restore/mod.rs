@@ -24,14 +24,10 @@ mod survey;
 mod values;
 
 use crate::planning::FormaPlanner;
-use crate::planning::generators::TextReader;
-use crate::records::FormaStacks;
 use crate::start::AppliedForma;
 use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
-use formwork_core_model::{
-    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId,
-};
+use formwork_core_model::{Action, ErrorCode, Guard, OperationId, OperationRecord, Plan, StackId};
 use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::pipeline::Pipeline;
@@ -39,16 +35,13 @@ use formwork_deploy::shared::history::interrupted::{PendingRollback, RollbackDel
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
 use formwork_deploy::shared::steps::stack_name;
+use formwork_engine::Requester;
 use formwork_engine::versions::VersionChoice;
-use formwork_engine::{Clock, Requester};
-use formwork_identity::{Authenticator, IdentityError, Principal};
+use formwork_identity::{IdentityError, Principal};
 use formwork_rules::Backoff;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::services::attendance::Attendance;
-use formwork_services::services::engine::RunningOperations;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{LeaseHolder, Reader, Record as _, RestoreRecord, Store, StoredRecord};
+use formwork_store_core::{LeaseHolder, Record as _, RestoreRecord, Store, StoredRecord};
 use futures_util::future::BoxFuture;
 use refusals::is_about_access;
 use std::collections::BTreeSet;
@@ -83,40 +76,24 @@ enum Unreachable {
 
 /// Restores failed applies.
 pub struct Restorer {
+    services: Arc<Services>,
     store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
-    texts: TextReader,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
-    authenticator: Arc<Authenticator>,
-    attendance: Arc<Attendance>,
-    runs: RunningOperations,
-    key: InstanceKey,
-    clock: Arc<dyn Clock>,
 }
 
 impl Restorer {
     pub(crate) fn new(
-        services: &Services,
-        stacks: &Arc<FormaStacks>,
+        services: &Arc<Services>,
+        store: &Arc<dyn Store>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            stacks: stacks.clone(),
+            services: services.clone(),
+            store: store.clone(),
             planner: planner.clone(),
-            texts: TextReader::new(services, stacks),
             pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-            authenticator: services.authenticator.clone(),
-            attendance: services.attendance.clone(),
-            runs: services.runs.clone(),
-            key: services.key.clone(),
-            clock: services.clock.clone(),
         }
     }
 
@@ -131,8 +108,10 @@ impl Restorer {
 
     /// Attends the applies that this process has taken over, and those whose restore no process is going to start.
     pub async fn attend_all(self: &Arc<Self>) -> Result<(), ControlError> {
-        for note in RestoreNote::all(&*self.reader).await? {
-            if self.runs.handle(&note.apply).is_some() || self.abandoned_apply(&note).await?.is_some() {
+        for note in RestoreNote::all(&*self.services.reader).await? {
+            if self.services.runs.handle(&note.apply).is_some()
+                || self.abandoned_apply(&note).await?.is_some()
+            {
                 self.attend(&note.apply);
             }
         }
@@ -141,11 +120,11 @@ impl Restorer {
 
     /// Waits in a task of its own until an apply ends, and restores it if it has failed.
     fn attend(self: &Arc<Self>, apply: &OperationId) {
-        let Some(attending) = self.attendance.claim(apply) else { return };
+        let Some(attending) = self.services.attendance.claim(apply) else { return };
         let restorer = Arc::clone(self);
         let apply = apply.clone();
         let work = async move {
-            if let Some(handle) = restorer.runs.handle(&apply) {
+            if let Some(handle) = restorer.services.runs.handle(&apply) {
                 handle.finished().await;
             }
             if let Err(error) = restorer.restore(&apply, RestoreDeletes::Confirmed, Unreachable::Report).await
@@ -154,11 +133,11 @@ impl Restorer {
                 tracing::warn!(%apply, error, "the restore is left to the next recovery");
             }
             drop(attending);
-            if let Some(handle) = restorer.runs.handle(&restore_id(&apply)) {
+            if let Some(handle) = restorer.services.runs.handle(&restore_id(&apply)) {
                 handle.finished().await;
             }
             // The objects are read now, even if nobody waits for the report. After an error, its first reader does that.
-            if let Ok(Some(record)) = restorer.reader.operation(&apply).await {
+            if let Ok(Some(record)) = restorer.services.reader.operation(&apply).await {
                 let _ = restorer.report(&record).await;
             }
         };
@@ -168,7 +147,7 @@ impl Restorer {
     /// The failed applies whose restore no process is going to start, oldest first.
     pub async fn abandoned(&self) -> Result<Vec<OperationRecord>, ControlError> {
         let mut applies = Vec::new();
-        for note in RestoreNote::all(&*self.reader).await? {
+        for note in RestoreNote::all(&*self.services.reader).await? {
             applies.extend(self.abandoned_apply(&note).await?);
         }
         Ok(applies)
@@ -176,14 +155,14 @@ impl Restorer {
 
     /// The apply of a note, if it has ended and no living process attends it.
     async fn abandoned_apply(&self, note: &RestoreNote) -> Result<Option<OperationRecord>, ControlError> {
-        if self.attendance.has(&note.apply) {
+        if self.services.attendance.has(&note.apply) {
             return Ok(None);
         }
-        let Some(apply) = self.reader.operation(&note.apply).await? else { return Ok(None) };
+        let Some(apply) = self.services.reader.operation(&note.apply).await? else { return Ok(None) };
         let Some(ended_at) = apply.finished_at else { return Ok(None) };
         // The note is read again, since the apply may have ended only just now.
-        let Some(note) = RestoreNote::of(&*self.reader, &apply.id).await? else { return Ok(None) };
-        let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.attendance.owner) else {
+        let Some(note) = RestoreNote::of(&*self.services.reader, &apply.id).await? else { return Ok(None) };
+        let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.services.attendance.owner) else {
             return Ok(Some(apply));
         };
         // Attendance has no lease. Describe it as one, to reuse the engine's test for a dead process.
@@ -194,12 +173,12 @@ impl Restorer {
             since: ended_at,
             expires_at: ended_at.plus(ATTENDANCE_MILLIS),
         };
-        Ok(self.runs.is_gone(&holder).then_some(apply))
+        Ok(self.services.runs.is_gone(&holder).then_some(apply))
     }
 
     /// Starts the restore of one of the [abandoned](Self::abandoned) applies, unless another task does.
     pub async fn take_up(&self, apply: &OperationId, deletes: RestoreDeletes) -> Result<(), ControlError> {
-        let Some(_attending) = self.attendance.claim(apply) else { return Ok(()) };
+        let Some(_attending) = self.services.attendance.claim(apply) else { return Ok(()) };
         self.restore(apply, deletes, Unreachable::Postpone).await
     }
 
@@ -210,14 +189,14 @@ impl Restorer {
     ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
         Box::pin(async move {
             let mut pending = PendingRollback::default();
-            let Some(plan) = self.reader.plan(id).await? else { return Ok(pending) };
+            let Some(plan) = self.services.reader.plan(id).await? else { return Ok(pending) };
             // `id` is that of a restore: list its deletes that have not run. For an apply, work out what its
             // restore would delete.
             if restored_apply(id).is_some() {
-                if self.reader.cancel_request(id).await?.is_some() {
+                if self.services.reader.cancel_request(id).await?.is_some() {
                     return Ok(pending);
                 }
-                let done = succeeded_steps(&self.reader.journal(id).await?);
+                let done = succeeded_steps(&self.services.reader.journal(id).await?);
                 for step in
                     plan.steps.iter().filter(|step| limits::destroys(&plan, step) && !done.contains(&step.id))
                 {
@@ -232,10 +211,10 @@ impl Restorer {
                         },
                     });
                 }
-            } else if let Some(note) = RestoreNote::of(&*self.reader, id).await?
+            } else if let Some(note) = RestoreNote::of(&*self.services.reader, id).await?
                 && self.reason_to_skip(&note, &plan).await?.is_none()
             {
-                let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
+                let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
                 pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
             }
             pending.deletes.retain(|delete| !is_target(&delete.type_name));
@@ -285,10 +264,10 @@ impl Restorer {
         deletes: RestoreDeletes,
         unreachable: Unreachable,
     ) -> Result<(), ControlError> {
-        let record = self.reader.operation(apply).await?;
+        let record = self.services.reader.operation(apply).await?;
         let Some(record) = record.filter(|record| record.status.is_final()) else { return Ok(()) };
-        let Some(note) = RestoreNote::of(&*self.reader, apply).await? else { return Ok(()) };
-        let plan = self.reader.plan(apply).await?;
+        let Some(note) = RestoreNote::of(&*self.services.reader, apply).await? else { return Ok(()) };
+        let plan = self.services.reader.plan(apply).await?;
         let plan = plan.ok_or_else(|| ControlError::not_found("Plan", apply.as_str()))?;
         if let Some(reason) = self.reason_to_skip(&note, &plan).await? {
             return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
@@ -298,7 +277,7 @@ impl Restorer {
         let clearance =
             self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
-        let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
+        let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
         let mut survey = self.survey(apply, plan, &inputs, deletes).await?;
         loop {
             let Err(error) = self.start(&clearance, &survey, &inputs).await else { return Ok(()) };
@@ -327,13 +306,13 @@ impl Restorer {
         if *is_given_up {
             return Ok(Some(GIVEN_UP.to_owned()));
         }
-        let backup = RestoreRecord::load(&*self.reader, RestoreRecord::ID).await?;
+        let backup = RestoreRecord::load(&*self.services.reader, RestoreRecord::ID).await?;
         if backup.is_some_and(|backup| backup.doc.taken_at >= note.created_at) {
             return Ok(Some(
                 "the state comes from a backup, so the objects may have changed since".to_owned(),
             ));
         }
-        if survey::is_past_return(plan, &self.reader.journal(apply).await?) {
+        if survey::is_past_return(plan, &self.services.reader.journal(apply).await?) {
             let reason = "every step but the final deletes has succeeded; the next apply repeats those";
             return Ok(Some(reason.to_owned()));
         }
@@ -348,8 +327,9 @@ impl Restorer {
         stacks: &BTreeSet<StackId>,
     ) -> Result<Option<String>, ControlError> {
         for stack in stacks {
-            let total = self.reader.operations(stack, 0, 0).await?.total;
-            let latest = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
+            let total = self.services.reader.operations(stack, 0, 0).await?.total;
+            let latest =
+                self.services.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
             if latest.is_some_and(|latest| latest.id != *apply && latest.id != restore_id(apply)) {
                 let name = stack_name(plan, stack);
                 return Ok(Some(format!("another operation has changed the stack `{name}` since")));
@@ -360,22 +340,23 @@ impl Restorer {
 
     /// The caller of an apply, with the permissions that it has now.
     async fn caller_of(&self, apply: &OperationRecord) -> Result<Principal, ControlError> {
-        let mut caller = match self.authenticator.resume(&apply.actor, self.clock.now()).await {
-            Err(IdentityError::InvalidToken) => {
-                let message = "The credential of the apply has expired or was revoked.";
-                return Err(ControlError::new(ErrorCode::Unauthorized, message));
-            }
-            found => found?,
-        };
+        let mut caller =
+            match self.services.authenticator.resume(&apply.actor, self.services.clock.now()).await {
+                Err(IdentityError::InvalidToken) => {
+                    let message = "The credential of the apply has expired or was revoked.";
+                    return Err(ControlError::new(ErrorCode::Unauthorized, message));
+                }
+                found => found?,
+            };
         // The report decides which commands resume the restore if that is interrupted too.
         if let Some(about) =
-            self.reader.history_of(&apply.id, &HistorySubject::About(&apply.project).key()).await?
+            self.services.reader.history_of(&apply.id, &HistorySubject::About(&apply.project).key()).await?
         {
             let Provenance { report, review_id, .. } = read_entry(about)?;
             caller.via.report = Some(Arc::new(report));
             // The approval of an apply covers its restore.
             if let Some(id) = review_id
-                && let Some(review) = ReviewRecord::load(&*self.reader, &id).await?
+                && let Some(review) = ReviewRecord::load(&*self.services.reader, &id).await?
             {
                 return self.pipeline.approvals.applier(&caller, &review).await;
             }

@@ -14,7 +14,8 @@ use crate::planning::checks::CommandChecks;
 use crate::planning::local_files::{LocalFiles, Resend};
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::row_view::{Address, RowView, mask_of};
-use crate::records::from_rows::{by_id, without_former_references};
+use crate::records::from_rows::{by_id, rebuild_declaration, without_former_references};
+use crate::records::stacks::upstreams::order_as_applied;
 use crate::start::record_conflict;
 use crate::undo::rollback::{PresentSecrets, Undone, keep_versions, missing_values, opened};
 use crate::undo::{Adjustment, Adjustments, Pinning, pin_references, record_unadjusted, source_row};
@@ -67,17 +68,18 @@ impl Restorer {
             declarations.iter().map(|declaration| declaration.stack.clone()).collect();
         let marked = survey.changes.values().filter(|change| change.needs_mark());
         let marked: Vec<&Row> = marked.map(|change| &change.now).collect();
-        let mut records = inputs.records.writes(&self.stacks, project, &refilled, &marked).await?;
+        let mut records = inputs.records.writes(&self.services, project, &refilled, &marked).await?;
         let prepared = if survey.has_work() {
             Some(Box::pin(self.prepare(clearance, survey, inputs, &mut declarations)).await?)
         } else {
             None
         };
         let plan = prepared.as_ref().map(|(prepared, _)| &*prepared.plan);
-        let (entries, baseline) = intended_report(survey, inputs, &declarations, plan, &self.catalog);
+        let (entries, baseline) =
+            intended_report(survey, inputs, &declarations, plan, &self.services.catalog);
         let report = ReportDoc {
             entries,
-            baseline: Some(baseline.seal(&self.key, &survey.apply)),
+            baseline: Some(baseline.seal(&self.services.key, &survey.apply)),
             ..ReportDoc::default()
         };
         let reinstates =
@@ -117,7 +119,7 @@ impl Restorer {
         for row in &destinations {
             let Some(change) = survey.changes.get(&row.id) else { continue };
             let Some(mut resource) =
-                self.stacks.rebuild_declaration(&survey.plan.project, row, &mut known).await?
+                rebuild_declaration(&self.services, &survey.plan.project, row, &mut known).await?
             else {
                 continue;
             };
@@ -130,7 +132,8 @@ impl Restorer {
                 ..PlanOverrides::default()
             };
             resource.alias = self.alias(survey, change, row);
-            let values = EarlierValues::of(change, inputs.before.get(&row.id), &survey.plan, &self.catalog);
+            let values =
+                EarlierValues::of(change, inputs.before.get(&row.id), &survey.plan, &self.services.catalog);
             let adjustment = match (values, &row.current) {
                 (Some(values), _) => values.declare(&mut resource),
                 (None, Some(object)) => Adjustment::new(&resource, object.clone()),
@@ -138,8 +141,14 @@ impl Restorer {
             };
             let lost_secrets = self.return_secrets(&mut resource, survey, change, inputs);
             if !lost_secrets.is_empty() {
-                let (plain, _) = opened(&*self.reader, &self.key, &change.now).await?;
-                let missing = missing_values(row, Some(&change.now), &plain, &self.catalog, &self.key);
+                let (plain, _) = opened(&*self.services.reader, &self.services.key, &change.now).await?;
+                let missing = missing_values(
+                    row,
+                    Some(&change.now),
+                    &plain,
+                    &self.services.catalog,
+                    &self.services.key,
+                );
                 if let Some((path, reason)) = missing.iter().find(|(path, _)| lost_secrets.contains(path)) {
                     reasons.push((row.id.clone(), format!("`{path}` cannot be sent again: {reason}")));
                 }
@@ -176,7 +185,7 @@ impl Restorer {
         if change.has_moved() && !change.stays_put {
             return Some(now.label.clone());
         }
-        let rules = self.catalog.get(&destination.type_name)?;
+        let rules = self.services.catalog.get(&destination.type_name)?;
         (rules.abilities().plans || can_rename(rules.schema(), rules.capabilities()))
             .then(|| now.label.clone())
     }
@@ -207,7 +216,7 @@ impl Restorer {
         let now = Some(change.now.clone()).filter(|now| now.current.is_some());
         let undone = Undone { then: change.then.clone(), now, versions: Vec::new(), obstacle: None };
         let present = PresentSecrets::of(&[undone], std::slice::from_ref(&change.now));
-        present.keep(std::slice::from_mut(resource), &self.catalog, &self.key);
+        present.keep(std::slice::from_mut(resource), &self.services.catalog, &self.services.key);
         let mut lost = kept_paths(&resource.properties);
         lost.retain(|path| !kept_before.contains(path));
         let Some(write) = change.write.and_then(|step| survey.plan.step(step)) else { return Vec::new() };
@@ -224,7 +233,7 @@ impl Restorer {
             };
             match drifted.and_then(plaintext).or_else(text).or_else(|| plaintext(digest)) {
                 Some(value) => resource.properties = with_value(&resource.properties, &path, Some(value)),
-                None if is_unchanged(write.after.as_ref(), &path, digest, &self.key) => {}
+                None if is_unchanged(write.after.as_ref(), &path, digest, &self.services.key) => {}
                 None => lost.push(path),
             }
         }
@@ -284,7 +293,7 @@ impl Restorer {
         record_unadjusted(plan, &planned.input.desired, &adjustments);
         view.unmask(plan);
         ignore_again(survey, plan);
-        survey.check_harmless(plan, &self.catalog)?;
+        survey.check_harmless(plan, &self.services.catalog)?;
         survey.check_groups_keep_drift(plan, inputs)?;
         self.check_files_at_hand(survey, declarations, plan, &planned.input.rows).await?;
 
@@ -293,9 +302,9 @@ impl Restorer {
         view.reinstate(&mut rows);
         plan.restore = Some(RestoreRole::Restore { reinstated: view.reinstated.into_values().collect() });
         keep_unchanged_outputs(&survey.plan, plan);
-        name_hooks_again(plan, &*self.catalog, &rows, &BTreeMap::new());
+        name_hooks_again(plan, &*self.services.catalog, &rows, &BTreeMap::new());
         if survey.plan.order.is_some() {
-            self.planner.stacks.order_as_applied(None, plan, &mut planned.output.handover).await?;
+            order_as_applied(&self.services, None, plan, &mut planned.output.handover).await?;
         }
         planned.input.rows = rows;
         self.planner.prepare(clearance, planned, Vec::new()).await
@@ -350,7 +359,7 @@ impl Restorer {
             if let Some(Observation::Present { properties, .. }) = input.observed.get(row)
                 && let (Some(change), Some(resource)) = (survey.changes.get(row), resources.remove(row))
                 && let Some(values) =
-                    EarlierValues::of(change, inputs.before.get(row), &survey.plan, &self.catalog)
+                    EarlierValues::of(change, inputs.before.get(row), &survey.plan, &self.services.catalog)
             {
                 *changed_since = values.keep_later_changes(resource, adjustment, properties);
             }

@@ -46,14 +46,16 @@ impl Restorer {
                 return Ok(None);
             }
             loop {
-                let claim = self.attendance.claim(&restore_id(&apply.id));
-                let Some(mut report) = report_of(&*self.reader, apply).await? else { return Ok(None) };
+                let claim = self.services.attendance.claim(&restore_id(&apply.id));
+                let Some(mut report) = report_of(&*self.services.reader, apply).await? else {
+                    return Ok(None);
+                };
                 let Some(sealed) = report.baseline.take() else { return Ok(Some(report)) };
                 if claim.is_none() {
                     tokio::time::sleep(POLL).await;
                     continue;
                 }
-                if let Some(baseline) = Baseline::open(&sealed, &self.key, &apply.id) {
+                if let Some(baseline) = Baseline::open(&sealed, &self.services.key, &apply.id) {
                     let reads =
                         VersionChoice::default().scope(Box::pin(self.read_again(apply, &baseline))).await;
                     for expectation in &baseline.0 {
@@ -74,7 +76,7 @@ impl Restorer {
 
     /// Reads the objects of a baseline, as the caller of the apply.
     async fn read_again(&self, apply: &OperationRecord, baseline: &Baseline) -> Result<Reads, ControlError> {
-        let plan = self.reader.plan(&apply.id).await?;
+        let plan = self.services.reader.plan(&apply.id).await?;
         let plan = plan.ok_or_else(|| ControlError::not_found("Plan", apply.id.as_str()))?;
         let caller = self.caller_of(apply).await?;
         let effects = Effects::on_stacks(labels_of(&plan));
@@ -85,9 +87,9 @@ impl Restorer {
         if let Some(reason) = self.later_operation(&apply.id, &plan, &stacks).await? {
             return Err(ControlError::validation(reason));
         }
-        let mut all = self.reader.rows(&target_stack(&plan.project)).await?;
+        let mut all = self.services.reader.rows(&target_stack(&plan.project)).await?;
         for stack in &stacks {
-            all.extend(self.reader.rows(stack).await?);
+            all.extend(self.services.reader.rows(stack).await?);
         }
         self.pipeline.versions.follow(stacks).await?;
         let rows = present_rows(baseline, &all);
@@ -97,7 +99,7 @@ impl Restorer {
     }
 
     fn is_readable(&self, row: &Row) -> bool {
-        self.catalog.get(&row.type_name).is_some_and(|rules| rules.capabilities().read)
+        self.services.catalog.get(&row.type_name).is_some_and(|rules| rules.capabilities().read)
     }
 
     /// Corrects the line of one resource, or adds one if it has none and differs.
@@ -137,7 +139,12 @@ impl Restorer {
                     None
                 };
                 let write = expectation.write.and_then(|step| reads.plan.step(step));
-                expectation.judge(resource, &After { row, object, live, write }, &self.catalog, &self.key);
+                expectation.judge(
+                    resource,
+                    &After { row, object, live, write },
+                    &self.services.catalog,
+                    &self.services.key,
+                );
             }
         }
     }

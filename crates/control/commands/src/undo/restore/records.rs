@@ -1,12 +1,12 @@
 //! Restores the records of stacks and named policies, which an apply writes when it begins.
 
-use crate::records::FormaStacks;
-use crate::records::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
+use crate::records::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies, named_policies};
 use crate::records::stacks::{StackDoc, all_stacks};
 use formwork_core_model::{Json, ProjectId, Row, StackId, is_target_stack};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_forma_model::is_forma_stack;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,13 +57,13 @@ impl EarlierRecords {
     /// [mark](crate::planning::takeovers).
     pub(super) async fn writes(
         &self,
-        stacks: &FormaStacks,
+        services: &Services,
         project: &ProjectId,
         refilled: &BTreeSet<StackId>,
         marked: &[&Row],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let reader = &*stacks.reader;
-        let named = stacks.named_policies(project).await?;
+        let reader = &*services.reader;
+        let named = named_policies(services, project).await?;
         let mut docs: BTreeMap<StackId, StackDoc> =
             all_stacks(reader, project).await?.into_iter().map(|record| (record.id, record.doc)).collect();
         let mut writes = Vec::new();

@@ -1,8 +1,9 @@
 //! The secrets in a restore. The history has only their digests, so their plaintexts are collected before the apply.
 
 use super::Restorer;
+use crate::planning::generators::texts::properties_with_texts;
 use crate::planning::local_files::{LocalFiles, Resend};
-use crate::records::from_rows::by_id;
+use crate::records::from_rows::{by_id, rebuild_declaration};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,
@@ -40,7 +41,7 @@ impl Restorer {
         let declared: BTreeMap<String, &Secret<Json>> = prepared
             .secrets
             .values()
-            .map(|value| (digest_of(&self.key, value.expose()).hex(), value))
+            .map(|value| (digest_of(&self.services.key, value.expose()).hex(), value))
             .collect();
         let mut known = by_id(&prepared.rows);
         let mut secrets = EarlierSecrets::default();
@@ -52,7 +53,7 @@ impl Restorer {
             let Some(row) = step.row.existing().and_then(|id| rows.get(id).copied()) else { continue };
             let Some(object) = &row.current else { continue };
             resends.push(Resend { step, earlier: row, later: step.after.as_ref().map(Planned::masked) });
-            let Some(resource) = self.stacks.rebuild_declaration(&plan.project, row, &mut known).await?
+            let Some(resource) = rebuild_declaration(&self.services, &plan.project, row, &mut known).await?
             else {
                 continue;
             };
@@ -67,7 +68,8 @@ impl Restorer {
                 secrets.add_all(self.read_secrets(clearance, &plan.project, row, drifted).await);
             }
             if row.declared_metadata().texts_slot().is_some() {
-                let with_texts = self.texts.with_texts(&plan.project, row, &resource.properties).await?;
+                let with_texts =
+                    properties_with_texts(&self.services, &plan.project, row, &resource.properties).await?;
                 for (path, digest) in &replaced {
                     if let Some(text @ Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) =
                         with_texts.at(path)
@@ -85,7 +87,7 @@ impl Restorer {
             }
             replaced.retain(|(path, digest)| {
                 !secrets.found.contains_key(&digest.hex())
-                    && !is_unchanged(step.after.as_ref(), path, *digest, &self.key)
+                    && !is_unchanged(step.after.as_ref(), path, *digest, &self.services.key)
             });
             // Look for the other changed secrets in the state, or read them from the provider.
             let wanted: Vec<Digest> = replaced.iter().map(|(_, digest)| *digest).collect();
@@ -123,7 +125,7 @@ impl Restorer {
 
     /// The write-only secrets that an update adds. No declaration from the past takes one away.
     fn added_write_only(&self, step: &Step, sent: &Stored) -> Vec<Path> {
-        let Some(rules) = self.catalog.get(&step.type_name) else { return Vec::new() };
+        let Some(rules) = self.services.catalog.get(&step.type_name) else { return Vec::new() };
         let mut added = Vec::new();
         for (name, value) in step.after.as_ref().and_then(Planned::members).unwrap_or_default() {
             let path = Path::of([&name]);

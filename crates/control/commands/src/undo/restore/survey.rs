@@ -68,17 +68,18 @@ impl Restorer {
         inputs: &RestoreInputs,
         deletes: RestoreDeletes,
     ) -> Result<Survey, ControlError> {
-        let progress = ApplyProgress::of(&plan, &self.reader.journal(apply).await?);
+        let progress = ApplyProgress::of(&plan, &self.services.reader.journal(apply).await?);
         // The history has the rows as they were before the apply.
         let mut earlier = EarlierRows { rows: inputs.data_sources.clone(), ..EarlierRows::default() };
         let mut rows = HashMap::new();
         for stack in &plan.stacks {
-            let entry = self.reader.history_of(apply, &HistorySubject::Earlier(&stack.id).key()).await?;
+            let entry =
+                self.services.reader.history_of(apply, &HistorySubject::Earlier(&stack.id).key()).await?;
             let entry = entry.ok_or_else(|| ControlError::not_found("History of", apply.as_str()))?;
             let of_stack: EarlierRows = read_entry(entry)?;
             earlier.rows.extend(of_stack.rows);
             earlier.edited.extend(of_stack.edited);
-            for row in self.reader.rows(&stack.id).await? {
+            for row in self.services.reader.rows(&stack.id).await? {
                 rows.insert(row.id.clone(), row);
             }
         }
@@ -130,7 +131,7 @@ impl Restorer {
         let created: Vec<Row> =
             planned.values().filter(|row| row.has_new_object(progress)).map(|row| row.now.clone()).collect();
         // A create may have taken over an existing object, which the restore must not delete.
-        let mut takeovers = Takeover::among(&Vec::from_iter(&created), &self.catalog);
+        let mut takeovers = Takeover::among(&Vec::from_iter(&created), &self.services.catalog);
         // If that was the object of an earlier resource, the restore writes it again.
         let mut overwritten = BTreeSet::new();
         for (id, row) in &planned {
@@ -164,7 +165,10 @@ impl Restorer {
                 write,
                 has_failed: write.is_some_and(|step| !progress.succeeded.contains(&step)),
                 runs: effective.iter().flat_map(|step| limits::runs(plan, step)).collect(),
-                losses: effective.iter().flat_map(|step| limits::losses(plan, step, &self.catalog)).collect(),
+                losses: effective
+                    .iter()
+                    .flat_map(|step| limits::losses(plan, step, &self.services.catalog))
+                    .collect(),
                 keeps_replacement: None,
                 then: row.then,
                 now: row.now,
@@ -207,8 +211,7 @@ impl Restorer {
             .collect();
         for generator in drawn {
             let mut users =
-                with_users(&*self.reader, &self.catalog, &survey.plan.project, [generator.id.clone()].into())
-                    .await?;
+                with_users(&self.services, &survey.plan.project, [generator.id.clone()].into()).await?;
             users.remove(&generator.id);
             if !users.keys().any(|id| survey.changes.contains_key(id)) {
                 users.retain(|id, _| survey.plan.steps.iter().any(|step| step.row.existing() == Some(id)));
@@ -220,7 +223,7 @@ impl Restorer {
                 survey.changes.extend(survey.untouched.remove_entry(&id));
                 if let Some(user) = survey.changes.get_mut(&id)
                     && user.reinstatement().is_some()
-                    && user.is_holder(&self.catalog)
+                    && user.is_holder(&self.services.catalog)
                 {
                     user.intended = RestoreAction::Stay("its replacement stays".to_owned());
                 }
@@ -244,7 +247,7 @@ impl Restorer {
             plan.steps.iter().filter(|step| is_called(step)).map(|step| &step.row).collect();
         let group_of_row = |step: &Step| {
             let object = rows.get(step.row.existing()?)?.current.as_ref()?;
-            self.catalog.get(&object.type_name)?.restore_group(&object.sent.masked())
+            self.services.catalog.get(&object.type_name)?.restore_group(&object.sent.masked())
         };
         let mut begun = BTreeSet::new();
         for step in &plan.steps {
@@ -275,7 +278,7 @@ impl Restorer {
             return None;
         }
         let after = step.after.as_ref()?;
-        let name = self.catalog.get(&step.type_name)?.restore_group(&after.masked())?;
+        let name = self.services.catalog.get(&step.type_name)?.restore_group(&after.masked())?;
         Some((step.target.name.clone(), name))
     }
 
@@ -284,11 +287,11 @@ impl Restorer {
         let leaving = survey.changes.values().filter(|change| change.then.is_none());
         let stacks: BTreeSet<StackId> = leaving.map(|change| change.now.stack.clone()).collect();
         for stack in &stacks {
-            for (referrer, used) in self.reader.inbound(stack).await? {
+            for (referrer, used) in self.services.reader.inbound(stack).await? {
                 let is_leaving = survey.changes.get(&used).is_some_and(|change| change.then.is_none());
                 if is_leaving
                     && !survey.changes.contains_key(&referrer)
-                    && self.reader.row(&referrer).await?.is_some_and(|row| row.is_live())
+                    && self.services.reader.row(&referrer).await?.is_some_and(|row| row.is_live())
                     && let Some(change) = survey.changes.get_mut(&used)
                 {
                     change.intended =

@@ -10,8 +10,8 @@ use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
 use formwork_platform::Platform;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,8 +28,7 @@ pub(super) struct Overridden {
 /// Finds them for the resources that exist both then and now. A property counts even if it is no longer declared, since it
 /// has kept its value.
 pub(super) async fn overridden_defaults(
-    reader: &dyn Reader,
-    catalog: &TypeCatalog,
+    services: &Services,
     undone: &[Undone],
     to: &OperationId,
 ) -> Result<Vec<Overridden>, ControlError> {
@@ -37,10 +36,10 @@ pub(super) async fn overridden_defaults(
     let mut all = Vec::new();
     for resource in undone {
         let (Some(then), Some(now)) = (&resource.then, &resource.now) else { continue };
-        for (path, operation) in first_declarations(catalog, resource) {
+        for (path, operation) in first_declarations(&services.catalog, resource) {
             for id in [operation, to] {
                 if !plans.contains_key(id) {
-                    plans.insert(id, reader.plan(id).await?);
+                    plans.insert(id, services.reader.plan(id).await?);
                 }
             }
             let steps = plans[operation].iter().flat_map(|plan| &plan.steps);

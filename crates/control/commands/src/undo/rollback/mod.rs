@@ -22,11 +22,13 @@ use crate::planning::checks::CommandChecks;
 use crate::planning::desired_state::PlannedState;
 use crate::planning::takeovers::{add_earlier_records, can_put_back, forget_or_delete};
 use crate::records::address::{Address, find};
-use crate::records::from_rows::by_id;
+use crate::records::from_rows::{by_id, rebuild_declaration};
+use crate::records::reaped::reaped_targets;
 use crate::records::stacks::origin::Origin;
-use crate::records::stacks::{NamedStack, StackDoc};
+use crate::records::stacks::{NamedStack, StackDoc, known_stack};
 use crate::start::{AppliedForma, show_or_start};
 use defaults::Overridden;
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, ErrorCode, Label, Matching, Mode, OperationId,
@@ -115,7 +117,7 @@ impl Formae {
                 .authoriser
                 .authorise(principal, &project, purpose, Effect::Stack(request.stack.clone()).into())
                 .await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             let (prepared, checks) = self.prepare_rollback(clearance, &project, request).await?;
             let request = AssessRequest { clearance, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
@@ -131,14 +133,14 @@ impl Formae {
         request: &RollBack,
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let origin = Origin::of(&request.options);
-        let stack = self.stacks.known_stack(project, &request.stack).await?;
+        let stack = known_stack(&self.services, project, &request.stack).await?;
         self.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let docs = NamedStack::docs(std::slice::from_ref(&stack));
         let mut warnings = origin.check(Mode::Reconcile, &docs, None)?;
         // Work out the earlier declarations from the history.
-        let now = self.reader.rows(&stack.id).await?;
-        let undone = past::undone(&*self.reader, project, &stack, &now, &request.to).await?;
-        let mut taken_over = past::taken_over(&undone, &self.catalog);
+        let now = self.services.reader.rows(&stack.id).await?;
+        let undone = past::undone(&*self.services.reader, project, &stack, &now, &request.to).await?;
+        let mut taken_over = past::taken_over(&undone, &self.services.catalog);
         // A create that has only imported its object is undone by forgetting that.
         let new = undone.iter().filter(|resource| resource.then.is_none()).map(Undone::row);
         let imported = new.filter(|row| Takeover::is_import(row) && taken_over.contains_key(&row.id));
@@ -148,9 +150,9 @@ impl Formae {
         let Selected { undone, excluded, kept } = without_excluded(undone, &now, &taken_over, request)?;
         // Only a plan shows which files would be sent, so plan until no further resource must stay.
         let inputs = InputChecker {
-            reader: &*self.reader,
-            catalog: &self.catalog,
-            key: &self.key,
+            reader: &*self.services.reader,
+            catalog: &self.services.catalog,
+            key: &self.services.key,
             planner: &self.planner,
         };
         let mut left = inputs.lacking_values(&undone, kept).await?;
@@ -170,7 +172,7 @@ impl Formae {
                 break planned;
             }
         };
-        warnings.extend(left.into_warnings(&way_back::hint(&*self.reader, project, request).await?));
+        warnings.extend(left.into_warnings(&way_back::hint(&*self.services.reader, project, request).await?));
         let mut records = Vec::new();
         // The stack was destroyed since, so it needs a new record.
         if stack.record.is_none()
@@ -193,7 +195,9 @@ impl Formae {
         }
         // Damaged history must not block a rollback for the sake of a warning.
         let undoes_only_patches =
-            past::has_only_patches_since(&*self.reader, &stack.id, &request.to).await.unwrap_or(false);
+            past::has_only_patches_since(&*self.services.reader, &stack.id, &request.to)
+                .await
+                .unwrap_or(false);
         if !planned.output.plan.is_no_op() && !undoes_only_patches {
             warnings.push(source_differs(request));
         }
@@ -220,13 +224,12 @@ impl Formae {
         let undone = returning.as_slice();
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, now, undone, stack_policy).await?;
-        let overridden =
-            defaults::overridden_defaults(&*self.reader, &self.catalog, undone, &request.to).await?;
+        let overridden = defaults::overridden_defaults(&self.services, undone, &request.to).await?;
         let mut adjustments = adjust(&mut resources, now, undone, &overridden);
-        let mut warnings = secrets.keep(&mut resources, &self.catalog, &self.key);
-        secrets.keep_versions(&mut resources, &self.key);
+        let mut warnings = secrets.keep(&mut resources, &self.services.catalog, &self.services.key);
+        secrets.keep_versions(&mut resources, &self.services.key);
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
-        self.stacks.reaped(project).await?.check_none_of(&targets)?;
+        reaped_targets(&self.services, project).await?.check_none_of(&targets)?;
         // Plan them as a reconcile of the stack.
         let key = StackKey::new(project.clone(), stack.label.as_str());
         let mut empty =
@@ -265,7 +268,8 @@ impl Formae {
         let mut planned = Box::pin(self.planner.finish_plan(clearance, open, first)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
-        let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
+        let groups =
+            undone.iter().filter(|resource| self.services.catalog.is_group(&resource.row().type_name));
         warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
         Ok((planned, warnings))
     }
@@ -289,17 +293,18 @@ impl Formae {
         known.extend(restored.iter().map(|(row, _)| (&row.id, std::borrow::Cow::Borrowed(row))));
         let mut resources = Vec::new();
         for row in now.iter().filter(|row| !successors.contains_key(&row.id)) {
-            resources.extend(self.stacks.rebuild_declaration(project, row, &mut known).await?);
+            resources.extend(rebuild_declaration(&self.services, project, row, &mut known).await?);
         }
         for (row, successor) in &restored {
-            let Some(mut resource) = self.stacks.rebuild_declaration(project, row, &mut known).await? else {
+            let Some(mut resource) = rebuild_declaration(&self.services, project, row, &mut known).await?
+            else {
                 continue;
             };
             let order = Annotations::of_row(row).replace_order;
             resource.handling = PlanOverrides { order, unordered: true, ..PlanOverrides::default() };
             // An alias pins the row, whatever the names are. If the object would be replaced anyway, a row that has
             // the earlier name is the better match.
-            let may_rename = self.catalog.get(&row.type_name).is_some_and(|rules| {
+            let may_rename = self.services.catalog.get(&row.type_name).is_some_and(|rules| {
                 rules.abilities().plans || can_rename(rules.schema(), rules.capabilities())
             });
             resource.alias =

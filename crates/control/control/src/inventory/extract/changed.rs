@@ -23,7 +23,7 @@ impl Extractor {
     ) {
         // A provider that imports is asked for the present declaration anyway.
         discovered.retain(|position, _| {
-            let rules = self.catalog.get(&input.resources[*position].type_name);
+            let rules = self.services.catalog.get(&input.resources[*position].type_name);
             rules.is_some_and(|rules| !rules.abilities().imports)
         });
         let stack = target_stack(project);
@@ -77,14 +77,14 @@ impl Extractor {
         }
         let clearance =
             self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
-        let targets = self.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.reader.rows(&target_stack(project)).await?;
         self.pipeline.observer.observe(&clearance, project, probes, &targets).await
     }
 
     /// The names of the properties that differ from the discovered ones. Discovery stores no secrets and no contents.
     fn changed_properties(&self, discovered: &Object, live: &Stored) -> Vec<String> {
-        let Some(rules) = self.catalog.get(&discovered.type_name) else { return Vec::new() };
-        let contents = self.catalog.hints().contents(&discovered.type_name);
+        let Some(rules) = self.services.catalog.get(&discovered.type_name) else { return Vec::new() };
+        let contents = self.services.catalog.hints().contents(&discovered.type_name);
         let mut names = Vec::new();
         for change in formwork_planner::drift(rules.schema(), rules.capabilities(), discovered, live, None) {
             let name = change.path.to_string();

@@ -26,7 +26,7 @@ impl Extractor {
         project: &ProjectId,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
-        let imports = |name| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
+        let imports = |name| self.services.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let stack = target_stack(project);
         // These objects have no rows, so each request is identified by its position.
         let id = |position: usize| RowId::from(position.to_string());
@@ -59,11 +59,11 @@ impl Extractor {
         let mut answers = self
             .pipeline
             .importer
-            .import_in_place(clearance, project, requests, &self.reader.rows(&stack).await?)
+            .import_in_place(clearance, project, requests, &self.services.reader.rows(&stack).await?)
             .await?;
         let rows = self.pipeline.locator.rows_of(project).await?;
-        let mut former = former_secrets::load(&*self.reader, project).await?;
-        former_secrets::add_managed(&mut former, &rows, self.catalog.hints());
+        let mut former = former_secrets::load(&*self.services.reader, project).await?;
+        former_secrets::add_managed(&mut former, &rows, self.services.catalog.hints());
         for (position, mut resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
             match answers.remove(&id(position)) {
@@ -82,7 +82,8 @@ impl Extractor {
                     if let Some(declaration) = &found.answer.declaration {
                         // The declaration may respell a JSON string, which only the properties then have as it was.
                         for values in [declaration.expose(), &found.answer.properties] {
-                            let recognised = former.recognise(&resource.type_name, values, &self.key);
+                            let recognised =
+                                former.recognise(&resource.type_name, values, &self.services.key);
                             found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
                         }
                     }
@@ -95,7 +96,7 @@ impl Extractor {
                 }
             }
         }
-        let hints = self.catalog.hints();
+        let hints = self.services.catalog.hints();
         let managed: Vec<_> = rows.iter().filter_map(|row| whole_or_part(row, hints)).collect();
         input.reports.extend(declare_parts_once(&mut input.resources, &managed, &input.imports, hints));
         Ok(())

@@ -21,7 +21,8 @@ impl Extractor {
         project: &ProjectId,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
-        let lacks_content = |resource: &FoundResource| lacks_required_content(resource, self.catalog.hints());
+        let lacks_content =
+            |resource: &FoundResource| lacks_required_content(resource, self.services.catalog.hints());
         if !input.resources.iter().any(lacks_content) {
             return Ok(());
         }
@@ -53,7 +54,7 @@ impl Extractor {
         let mut seen = self
             .pipeline
             .observer
-            .observe(clearance, project, &probes, &self.reader.rows(&stack).await?)
+            .observe(clearance, project, &probes, &self.services.reader.rows(&stack).await?)
             .await?;
 
         for (position, mut file) in std::mem::take(&mut input.resources).into_iter().enumerate() {

@@ -38,7 +38,7 @@ impl Extractor {
             }
             [one] => {
                 let view = self.formation_views.get(principal, &one.id).await?;
-                let declared = one.template(&self.key)?;
+                let declared = one.template(&self.services.key)?;
                 if let Some((template, reports)) =
                     standalone(&view.template, &declared, view.resolved_parameters.as_ref())
                 {
@@ -64,12 +64,12 @@ impl Extractor {
     ) -> Result<Vec<FormationRecord>, ControlError> {
         let live = live_in(project).page(MAX_FORMATIONS, 0);
         let mut found = Vec::new();
-        for object in self.reader.objects(&live).await?.items {
+        for object in self.services.reader.objects(&live).await?.items {
             let record = FormationRecord::decode(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
             if authorise::may(principal, &record.access_request("formations:GetFormation"))
-                && self.reader.rows(&record.id).await?.iter().any(passes)
+                && self.services.reader.rows(&record.id).await?.iter().any(passes)
             {
                 found.push(record);
             }

@@ -11,37 +11,36 @@ mod terraform;
 
 pub use terraform::{ExtractTerraform, TerraformObject};
 
-use formwork_access::projects::ProjectRecords;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::planning::api_versions::of_row;
-use formwork_commands::records::FormaStacks;
-use formwork_commands::records::from_rows::{Rows, by_id};
-use formwork_commands::records::reaped::ReapedTargets;
-use formwork_commands::records::unmanaged::UnmanagedDoc;
+use formwork_commands::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
+use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
+use formwork_commands::records::stacks::outputs::declarable_outputs;
+use formwork_commands::records::stacks::policies::named_policies;
+use formwork_commands::records::stacks::visible_stacks;
+use formwork_commands::records::unmanaged::{UnmanagedDoc, found_docs};
 use formwork_commands::template::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, ErrorCode, InstanceKey, Json, Lifecycle, ProjectId, Row, Stored,
-    TargetName, name_problem, target_stack,
+    Catalog as _, DeletionPolicy, ErrorCode, Json, Lifecycle, ProjectId, Row, Stored, TargetName,
+    name_problem, target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
-use formwork_deploy::observe::drift::DriftFound;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::observe::drift::{DriftFound, synced_drift};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Imports, Loss, Observed,
     Report, SecretsAs, Split, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
-use formwork_forma_model::{Annotations, Schemas, stack_id};
+use formwork_forma_model::{Annotations, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{Query, RESOURCES};
 use formwork_services::services::{Services, blocking};
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use output::Renderer;
 use selection::{Candidate, Selection};
@@ -126,38 +125,24 @@ struct ExtractInput {
 
 /// Generates formae and templates from the state, from discovered resources and from Terraform state.
 pub struct Extractor {
-    projects: Arc<ProjectRecords>,
+    services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     formation_views: Arc<FormationViews>,
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<TypeCatalog>,
-    schemas: Option<Arc<dyn Schemas>>,
-    writer: Option<Arc<dyn ExtractWriter>>,
-    key: InstanceKey,
 }
 
 impl Extractor {
     pub(crate) fn new(
-        services: &Services,
-        projects: &Arc<ProjectRecords>,
+        services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
         formation_views: &Arc<FormationViews>,
-        stacks: &Arc<FormaStacks>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
-            projects: projects.clone(),
+            services: services.clone(),
             authoriser: authoriser.clone(),
             formation_views: formation_views.clone(),
-            stacks: stacks.clone(),
-            reader: services.reader.clone(),
             pipeline: pipeline.clone(),
-            catalog: services.catalog.clone(),
-            schemas: services.schemas.clone(),
-            writer: services.writer.clone(),
-            key: services.key.clone(),
         }
     }
 
@@ -185,13 +170,13 @@ impl Extractor {
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
                 let mut skipped = formwork_commands::records::selection::targets_of_others(
-                    &*self.reader,
+                    &*self.services.reader,
                     principal,
                     &project,
                 )
                 .await?;
                 skipped.extend(closed.iter().cloned());
-                found = self.stacks.found_docs(&project).await?;
+                found = found_docs(&self.services, &project).await?;
                 found.retain(|doc| !skipped.contains(doc.target.as_str()));
             }
             let selection = self.selection(principal, &project, &query, &found).await?;
@@ -231,8 +216,8 @@ impl Extractor {
         let output = Renderer {
             request,
             project,
-            catalog: self.catalog.clone(),
-            schemas: self.schemas.clone(),
+            catalog: self.services.catalog.clone(),
+            schemas: self.services.schemas.clone(),
             writer: self.writer()?,
         };
         let reports = std::mem::take(&mut input.reports);
@@ -259,7 +244,7 @@ impl Extractor {
                 "Cannot extract: this server was built without a writer",
             )
         };
-        self.writer.clone().ok_or_else(missing)
+        self.services.writer.clone().ok_or_else(missing)
     }
 
     /// Prepares a query. If it has tags, any object that the principal may see can pass them on to its parts.
@@ -273,12 +258,14 @@ impl Extractor {
         let mut candidates: Vec<Candidate> = Vec::new();
         if query.mentions("tag") {
             candidates.extend(found.iter().map(Candidate::unmanaged));
-            for stack in self.stacks.visible_stacks(principal, project, &Query::default(), "stack").await? {
-                let rows = self.reader.rows(&stack.id).await?;
+            for stack in
+                visible_stacks(&self.services, principal, project, &Query::default(), "stack").await?
+            {
+                let rows = self.services.reader.rows(&stack.id).await?;
                 candidates.extend(rows.iter().filter_map(|row| row.current.as_ref()).map(Candidate::managed));
             }
         }
-        Ok(Selection::new(query, &candidates, &self.catalog))
+        Ok(Selection::new(query, &candidates, &self.services.catalog))
     }
 
     /// Adds the managed resources that match a query, and their stacks.
@@ -289,18 +276,18 @@ impl Extractor {
         selection: &Selection<'_>,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
-        let reaped = self.stacks.reaped(project).await?;
-        for stack in self.stacks.visible_stacks(principal, project, selection.query, "stack").await? {
+        let reaped = reaped_targets(&self.services, project).await?;
+        for stack in visible_stacks(&self.services, principal, project, selection.query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = input.resources.len();
-            let rows = self.reader.rows(&stack.id).await?;
+            let rows = self.services.reader.rows(&stack.id).await?;
             let mut known = by_id(&rows);
             let may_plan = authorise::may(principal, &stack_request(PLAN, project, &label));
-            let synced = KnownDrift::load(&*self.reader, &stack.id).await?;
+            let synced = KnownDrift::load(&*self.services.reader, &stack.id).await?;
             for row in &rows {
                 if row.is_live() && selection.has_row(&label, row) {
-                    let properties = self.stacks.properties_of(project, row, &mut known).await?;
-                    let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
+                    let properties = properties_of(&self.services, project, row, &mut known).await?;
+                    let lifecycle = lifecycle_of(&self.services, project, row, &mut known).await?;
                     if row.declared_metadata().texts_slot().is_some() {
                         input.with_texts.insert((Some(label.to_string()), row.label.to_string()));
                     }
@@ -313,7 +300,7 @@ impl Extractor {
                             ));
                         }
                         Some(found) => {
-                            if may_plan && let Some(drift) = self.pipeline.drift.synced_drift(row, &synced) {
+                            if may_plan && let Some(drift) = synced_drift(&self.services, row, &synced) {
                                 input.reports.push(drift_report(&found, &drift.found));
                             }
                             input.resources.push(found);
@@ -325,7 +312,7 @@ impl Extractor {
             // A stack is extracted only if one of its resources is.
             if input.resources.len() > before {
                 let (outputs, unavailable) =
-                    self.stacks.declarable_outputs(principal, project, stack.doc.outputs).await?;
+                    declarable_outputs(&self.services, principal, project, stack.doc.outputs).await?;
                 input.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
                 input.stacks.push(FoundStack {
                     safeguards: stack.doc.safeguards,
@@ -350,7 +337,7 @@ impl Extractor {
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         for doc in found {
             if doc.is_unmanaged(project, &mut scopes).await? {
-                let properties = match self.catalog.get(&doc.type_name) {
+                let properties = match self.services.catalog.get(&doc.type_name) {
                     Some(rules) => from_stored(&formwork_planner::without_system_members(
                         rules.schema(),
                         &doc.properties,
@@ -384,14 +371,14 @@ impl Extractor {
     async fn add_targets(&self, project: &ProjectId, input: &mut ExtractInput) -> Result<(), ControlError> {
         let used: BTreeSet<TargetName> =
             input.resources.iter().map(|resource| resource.target.clone()).collect();
-        for row in self.reader.rows(&target_stack(project)).await? {
+        for row in self.services.reader.rows(&target_stack(project)).await? {
             let label = TargetName::from(row.label.as_str());
             let Some(object) = row.current.as_ref() else { continue };
             if !used.contains(&label) {
                 continue;
             }
             let target = TargetView::of(&object.sent);
-            let declared = self.stacks.properties_of(project, &row, &mut Rows::new()).await?;
+            let declared = properties_of(&self.services, project, &row, &mut Rows::new()).await?;
             input.configs.extend(of_row(&row));
             input.targets.push(FoundTarget {
                 label,
@@ -411,7 +398,7 @@ impl Extractor {
         let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
         let names: BTreeSet<&str> = names.collect();
         if !names.is_empty() {
-            let named = self.stacks.named_policies(project).await?;
+            let named = named_policies(&self.services, project).await?;
             let shared = named.into_iter().filter(|(label, _)| names.contains(label.as_str()));
             input.policies =
                 shared.map(|(label, config)| FoundPolicy { label: label.into(), config }).collect();

@@ -1,6 +1,7 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
+use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_commands::records::from_rows::expression;
 use formwork_core_model::{
@@ -82,7 +83,7 @@ impl Extractor {
                 .authoriser
                 .authorise(principal, &project, Purpose::Apply, effect.into())
                 .await?;
-            self.projects.check_project_exists(&project).await?;
+            check_project_exists(&self.services, &project).await?;
             let options = ExtractForma {
                 project_id: None,
                 query: None,
@@ -117,7 +118,8 @@ impl Extractor {
         }
         let mut names = BTreeSet::new();
         let problems = objects.iter().filter_map(|object| {
-            let imports = self.catalog.get(&object.type_name).is_some_and(|rules| rules.abilities().imports);
+            let imports =
+                self.services.catalog.get(&object.type_name).is_some_and(|rules| rules.abilities().imports);
             let problem = if let Some(problem) = name_problem(object.label.as_str()) {
                 format!("a label {problem}")
             } else if !names.insert((&object.type_name, &object.label)) {
@@ -135,7 +137,7 @@ impl Extractor {
             Some(format!("`{}`: {problem}", object.label.as_str().escape_debug()))
         });
         check_no_problems(&problems.collect::<Vec<_>>())?;
-        let rows = self.reader.rows(&stack_id(project, stack)).await?;
+        let rows = self.services.reader.rows(&stack_id(project, stack)).await?;
         match rows.iter().find(|row| row.is_live() && !names.contains(&(&row.type_name, &row.label))) {
             Some(other) => Err(ControlError::validation(format!(
                 "Cannot import into the stack `{stack}`: it has other resources, such as `{}`. Choose a new stack",
@@ -152,7 +154,7 @@ impl Extractor {
         project: &ProjectId,
         request: &ExtractTerraform,
     ) -> Result<Vec<Option<ImportedObject>>, ControlError> {
-        let mut targets = self.reader.rows(&target_stack(project)).await?;
+        let mut targets = self.services.reader.rows(&target_stack(project)).await?;
         targets.retain(|row| row.current.is_some());
         let mut used = Effects::default();
         for object in &request.objects {

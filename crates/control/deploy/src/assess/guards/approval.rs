@@ -35,7 +35,7 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
-    let mut required = Requirements::load(&*assessor.reader, &plan.project).await?;
+    let mut required = Requirements::load(&*assessor.services.reader, &plan.project).await?;
     let taken_over = assessment.facts.places.taken_over();
     let changed = assessor.approvals.changed_stacks(plan);
     let mut guarded = assessor.approvals.guarded_stacks(&required, plan, &taken_over).await?;
@@ -64,7 +64,7 @@ pub(super) async fn check(
     };
 
     // First case: the request applies a review.
-    let needs_operation = prepared.needs_operation(assessor.conventions);
+    let needs_operation = prepared.needs_operation(assessor.services.conventions);
     if needs_operation && let Some(id) = &context.options.review_id {
         let record = approved_review(context, id, &required, &guarded, &assessment.stacks.reached).await?;
         let new_requirements = changed_requirements(context, required, &stored_places);
@@ -145,7 +145,7 @@ async fn approved_review(
     guarded: &BTreeMap<String, Requirement>,
     reached: &BTreeSet<String>,
 ) -> Result<ReviewRecord, ControlError> {
-    let found = ReviewRecord::load(&*context.assessor.reader, id).await?;
+    let found = ReviewRecord::load(&*context.assessor.services.reader, id).await?;
     let mut record = found.ok_or_else(|| ControlError::not_found("Review", id))?;
     context.assessor.approvals.tally(&mut record, required).await?;
     record.check_approved()?;
@@ -182,7 +182,7 @@ fn changed_requirements(
     stored_places: &BTreeMap<String, PlaceRecord>,
 ) -> Option<Requirements> {
     let mut is_carried = false;
-    for (old, new) in context.assessor.conventions.renamed_stacks(context.plan) {
+    for (old, new) in context.assessor.services.conventions.renamed_stacks(context.plan) {
         let Some(requirement) = required.stacks.get(&old).copied() else { continue };
         let known = required.stacks.entry(new.clone()).or_insert(requirement);
         *known = known.and(requirement);

@@ -12,7 +12,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         return Ok(());
     };
     // The saved plan only improves the message, so a failure to read it does not replace this error.
-    let saved = context.assessor.reader.saved_plan(&approved).await.ok().flatten();
+    let saved = context.assessor.services.reader.saved_plan(&approved).await.ok().flatten();
     let difference =
         saved.and_then(|saved| first_difference(&saved.plan, context.plan)).unwrap_or_else(|| {
             "A live object, the recorded state or an input has changed since it was shown.".to_owned()

@@ -68,7 +68,7 @@ impl Assessor {
         let mut found = Diagnostics::default();
         let plan = &*prepared.plan;
         let project = &prepared.plan.project;
-        let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
+        let deletions = inventory::deletions(plan, &prepared.rows, &*self.services.catalog);
         if deletions.is_empty() || !Law::Contents.is_enforced() {
             return Ok((found, contents));
         }
@@ -79,7 +79,7 @@ impl Assessor {
         let stack_names = self.names_in(plan, &rows).await?;
         let hidden = clearance.hidden_among(&stack_names);
         let reach = clearance.reach().await?;
-        let residents = inventory::residents(prepared, &rows, &*self.catalog);
+        let residents = inventory::residents(prepared, &rows, &*self.services.catalog);
 
         // Group the deletes by target and plugin, so that each group needs one call.
         let mut by_target: BTreeMap<_, Vec<&Deletion<'_>>> = BTreeMap::new();
@@ -94,7 +94,7 @@ impl Assessor {
         for deletions in by_target.into_values() {
             let site = self.site(&mut scopes, project, deletions, &residents).await?;
             let mut facts = self.ask_for_contents(prepared, places, &site).await;
-            facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
+            facts.inside.extend(parents::inside(&site, &facts.answered, &*self.services.catalog));
             for loss in judge::losses(plan, &site, &facts.inside) {
                 let resident = loss.resident;
                 let objects = [
@@ -147,6 +147,7 @@ impl Assessor {
         project: &ProjectId,
         deletions: &[Deletion<'_>],
     ) -> Result<BTreeSet<StackId>, ControlError> {
+        let reader = &self.services.reader;
         let mut sites = BTreeMap::new();
         for deletion in deletions {
             let location = deletion.location(project);
@@ -155,7 +156,7 @@ impl Assessor {
         scopes.use_all_records(project).await?;
         let shared = target_stack(project);
         let mut near = Vec::new();
-        for target in self.reader.used_targets().await? {
+        for target in reader.used_targets().await? {
             let location = Location { project, stack: &shared, target: &target };
             let mut is_apart = true;
             for site in sites.values() {
@@ -166,13 +167,11 @@ impl Assessor {
                 near.push(target);
             }
         }
-        let mut uses = self.reader.target_uses(project, UseFilter::Targets(near)).await?;
-        uses.retain(|used| self.conventions.shares_targets(&used.stack));
+        let mut uses = reader.target_uses(project, UseFilter::Targets(near)).await?;
+        uses.retain(|used| self.services.conventions.shares_targets(&used.stack));
         // A formation has targets of its own, which only its rows show.
-        let formations = self.conventions.formation_names(&*self.reader, project).await?;
-        uses.extend(
-            self.reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?,
-        );
+        let formations = self.services.conventions.formation_names(&*self.services.reader, project).await?;
+        uses.extend(reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?);
         let plugins: BTreeSet<_> =
             deletions.iter().map(|deletion| self.plugin_key(&deletion.object.type_name)).collect();
         uses.retain(|used| {
@@ -190,7 +189,7 @@ impl Assessor {
         stacks: &BTreeSet<StackId>,
     ) -> Result<Vec<Row>, ControlError> {
         let loaded: BTreeSet<&RowId> = prepared.rows.iter().map(|row| &row.id).collect();
-        let mut others = self.reader.rows_of_stacks(&Vec::from_iter(stacks.clone())).await?;
+        let mut others = self.services.reader.rows_of_stacks(&Vec::from_iter(stacks.clone())).await?;
         others.retain(|row| !loaded.contains(&row.id));
         Ok(others)
     }
@@ -203,7 +202,7 @@ impl Assessor {
     ) -> Result<BTreeMap<StackId, String>, ControlError> {
         let planned = plan.stacks.iter().map(|stack| &stack.id);
         let stacks = rows.iter().map(|row| &row.stack).chain(planned).cloned().collect();
-        self.conventions.names_of(&*self.reader, &plan.project, stacks).await
+        self.services.conventions.names_of(&*self.services.reader, &plan.project, stacks).await
     }
 
     /// Pairs the deletes at one target with the residents that could go with them: those of the same plugin that are
@@ -246,12 +245,13 @@ impl Assessor {
 
     /// Identifies a target: by its name if it is shared, and otherwise also by the stack that declares it.
     fn target_key<'a>(&self, stack: &'a StackId, target: &'a TargetName) -> TargetKey<'a> {
-        ((!self.conventions.shares_targets(stack)).then_some(stack), target)
+        ((!self.services.conventions.shares_targets(stack)).then_some(stack), target)
     }
 
     /// A value that is equal for the types of one plugin. A namespace is not: several plugins may share one.
     fn plugin_key(&self, type_name: &formwork_core_model::TypeName) -> Option<usize> {
-        self.registry.plugin(type_name).map(|plugin| std::sync::Arc::as_ptr(&plugin).cast::<()>().addr())
+        let registry = &self.services.registry;
+        registry.plugin(type_name).map(|plugin| std::sync::Arc::as_ptr(&plugin).cast::<()>().addr())
     }
 }
 

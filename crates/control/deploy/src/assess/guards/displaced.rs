@@ -9,7 +9,6 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
-use formwork_services::services::conventions::StackOrigin;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::CONFIG;
@@ -20,6 +19,7 @@ use formwork_core_model::{
 use formwork_engine::ScopeRecord;
 use formwork_rules::{Law, shell_word};
 use formwork_services::error::ControlError;
+use formwork_services::services::conventions::StackOrigin;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most resources that an error names.
@@ -43,7 +43,7 @@ pub(super) async fn check(
         if step.is_none() && plan.steps.iter().all(|step| !is_at(step, target)) {
             continue;
         }
-        let stored = Displacements::of(&*assessor.reader, &target.id, options.take_over).await?;
+        let stored = Displacements::of(&*assessor.services.reader, &target.id, options.take_over).await?;
         let mut record = stored.clone().unwrap_or_default();
         let places = &assessment.facts.places;
         let is_changed = step.is_some_and(|step| step.action == Action::Update)
@@ -110,9 +110,9 @@ impl<'a> TargetChange<'a> {
         step: Option<&Step>,
     ) -> Result<Self, ControlError> {
         let assessor = context.assessor;
-        let digest = |value: &Json| assessor.key.digest(&canonical_bytes(value));
+        let digest = |value: &Json| assessor.services.key.digest(&canonical_bytes(value));
         let unset = digest(&Json::Null);
-        let record = ScopeRecord::read_for_replacement(&*assessor.reader, target).await?;
+        let record = ScopeRecord::read_for_replacement(&*assessor.services.reader, target).await?;
         let scope = record.scope.as_ref().and_then(known);
         let arrival = match places.found.get(target.label.as_str()) {
             Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
@@ -137,7 +137,9 @@ impl<'a> TargetChange<'a> {
             new_scope.is_some() && new_scope != scope
         } else {
             let after = update.and_then(|step| assessor.locator.planned_place(step));
-            after.is_some_and(|after| after.has_left(&Place::of_row(target, assessor.catalog.hints())))
+            after.is_some_and(|after| {
+                after.has_left(&Place::of_row(target, assessor.services.catalog.hints()))
+            })
         };
         Ok(Self {
             context,
@@ -196,7 +198,8 @@ impl<'a> TargetChange<'a> {
     async fn add_left_behind(&self, record: &mut Displacements) -> Result<(), ControlError> {
         let GuardContext { plan, options, assessor, .. } = *self.context;
         let Some(from) = self.place_left() else { return Ok(()) };
-        let origins = assessor.conventions.stack_origins(&*assessor.reader, &plan.project).await?;
+        let origins =
+            assessor.services.conventions.stack_origins(&*assessor.services.reader, &plan.project).await?;
         let planned = || plan.stacks.iter().filter_map(|stack| origins.get(&stack.id));
         let projects: Vec<_> =
             planned().map(|origin| &origin.project).chain([&options.source.project]).collect();

@@ -44,13 +44,13 @@ pub(super) async fn check(
                 .types
                 .get(&step.type_name)
                 .is_some_and(|pinned| pinned.kind() == ResourceKind::ProviderPlanned)
-            && assessor.registry.gives_reports(&step.type_name)
+            && assessor.services.registry.gives_reports(&step.type_name)
     };
     let creates: Vec<&Step> = plan.steps.iter().filter(is_create).collect();
     if creates.is_empty() || prepared.is_incomplete || assessment.stops(context.intent) {
         return Ok(());
     }
-    let own = OwnObjects::of(prepared, &assessor.catalog);
+    let own = OwnObjects::of(prepared, &assessor.services.catalog);
     // The holder of a lock may be creating the objects.
     let needs_look = |step: &&Step| {
         !assessment.facts.is_locked
@@ -111,7 +111,8 @@ async fn look<'a>(
     for step in creates {
         let target = new_targets.iter().copied().find(|target| is_target_of(target, step));
         if (target.is_none() || clearance.may_connect())
-            && let Some(question) = Question::about_create(step, target, &prepared.secrets, &assessor.key)
+            && let Some(question) =
+                Question::about_create(step, target, &prepared.secrets, &assessor.services.key)
         {
             steps.insert(question.key, step.id);
             questions.push(Question { pending_dependencies: !is_ready(plan, step), ..question });
@@ -130,7 +131,7 @@ async fn look<'a>(
         questions: &questions,
         desired: None,
         rows: &prepared.rows,
-        types: &*assessor.catalog,
+        types: &*assessor.services.catalog,
         fresh: &FreshPrivate::default(),
         wants_reports: false,
         members: if is_just_shown { &[FIND_EXISTING, AS_SHOWN] } else { &[FIND_EXISTING] },
@@ -316,7 +317,7 @@ fn refusal(prepared: &PreparedPlan, mut errors: Vec<Diagnostic>) -> ControlError
 /// The error for one create, with the way to manage its object.
 fn already_exists(context: &GuardContext<'_>, step: &Step, import_id: Option<&str>) -> Diagnostic {
     let label = step.label.as_str();
-    let is_forma = context.assessor.conventions.shares_targets(&step.stack);
+    let is_forma = context.assessor.services.conventions.shares_targets(&step.stack);
     // A replacement has an object already, so it must give that up before it can import another.
     let first = match (&step.action, is_forma) {
         (Action::Replace, true) => format!("run `formwork state rm {}`, and ", shell_word(label)),

@@ -21,7 +21,7 @@ pub(super) async fn check(
         if !is_generator(&step.type_name) {
             continue;
         }
-        if !assessor.conventions.shares_targets(&step.stack) {
+        if !assessor.services.conventions.shares_targets(&step.stack) {
             let message = format!("`{}` is a generator, which only a forma can declare.", step.label);
             assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
             continue;
@@ -30,13 +30,8 @@ pub(super) async fn check(
         if !draws_again(step) {
             continue;
         }
-        let users = with_users(
-            &*assessor.reader,
-            &assessor.catalog,
-            &plan.project,
-            BTreeSet::from([generator.clone()]),
-        )
-        .await?;
+        let users =
+            with_users(&assessor.services, &plan.project, BTreeSet::from([generator.clone()])).await?;
         let planned: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
         if users.keys().any(|row| !planned.contains(row)) {
             let message = format!(

@@ -17,7 +17,7 @@ pub(super) async fn check(
     }
     for step in &context.plan.steps {
         let updates_platform =
-            step.action == Action::Update && !context.assessor.catalog.is_outside(&step.type_name);
+            step.action == Action::Update && !context.assessor.services.catalog.is_outside(&step.type_name);
         if updates_platform && let Some(error) = rejected_update(context.plan, step) {
             assessment.refuse(RefusalKind::Foreseen, error);
         }

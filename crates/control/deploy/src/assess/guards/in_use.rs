@@ -71,7 +71,7 @@ impl<'p> PlatformChanges<'p> {
         let plan = context.plan;
         let rows = &context.prepared.rows;
         let mut touched = Self::default();
-        let of_platform = |step: &&Step| !context.assessor.catalog.is_outside(&step.type_name);
+        let of_platform = |step: &&Step| !context.assessor.services.catalog.is_outside(&step.type_name);
         if !plan.steps.iter().filter(|step| is_delete(step)).any(|step| of_platform(&step)) {
             return touched;
         }

@@ -112,7 +112,7 @@ async fn failure_at(context: &GuardContext<'_>, endpoint: &Endpoint) -> Result<O
     objects.retain(|row| {
         row.current.is_some()
             && assessor.locator.can_be_read(row)
-            && !assessor.registry.is_group(&row.type_name)
+            && !assessor.services.registry.is_group(&row.type_name)
     });
     objects.truncate(MAX_PROBED);
     let seen = assessor.observer.read_at(clearance, &plan.project, &objects, endpoint).await?;

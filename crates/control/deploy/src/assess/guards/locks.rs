@@ -20,7 +20,7 @@ pub(super) async fn check(
     assessment.warn_before_start(unfinished_work(&held, is_alive));
     // An interrupted operation of the same project is ended first, and a plan that starts nothing needs no lock.
     let stays_locked = is_alive || !locks.would_resume(context.clearance, &holder).await?;
-    if stays_locked && context.prepared.needs_operation(context.assessor.conventions) {
+    if stays_locked && context.prepared.needs_operation(context.assessor.services.conventions) {
         assessment.refuse(RefusalKind::Foreseen, held);
     }
     Ok(())

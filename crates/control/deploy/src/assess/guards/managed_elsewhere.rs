@@ -18,7 +18,7 @@ pub(super) async fn check(
         return Ok(());
     }
     let GuardContext { plan, clearance, assessor, .. } = *context;
-    let conventions = assessor.conventions;
+    let conventions = assessor.services.conventions;
     let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
     let named: Vec<_> =
         creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
@@ -29,7 +29,7 @@ pub(super) async fn check(
             if is_planned || owner.target() != Some(&step.target.name) {
                 continue;
             }
-            let Some(stack) = conventions.stack_label(&*assessor.reader, &owner.stack).await? else {
+            let Some(stack) = conventions.stack_label(&*assessor.services.reader, &owner.stack).await? else {
                 continue;
             };
             if conventions.stack_id(&plan.project, &stack) != owner.stack || !clearance.sees_stack(&stack) {

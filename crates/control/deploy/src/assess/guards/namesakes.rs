@@ -70,7 +70,7 @@ pub(super) async fn check(
     if namesakes.is_empty() && !found.has_errors() {
         return Ok(());
     }
-    let stacks = assessor.conventions.stack_names(&*assessor.reader, &plan.project).await?;
+    let stacks = assessor.services.conventions.stack_names(&*assessor.services.reader, &plan.project).await?;
     let hidden = clearance.hidden_among(&stacks);
     for namesake in &namesakes {
         let Some(step) = plan.step(namesake.step) else { continue };
@@ -86,7 +86,8 @@ pub(super) async fn check(
         let planned =
             plan.stacks.iter().find(|stack| stack.id == namesake.stack).map(|stack| &*stack.key.name);
         let stack = stacks.get(&namesake.stack).map(String::as_str).or(planned).unwrap_or_default();
-        let are_formae = [&step.stack, &namesake.stack].map(|id| assessor.conventions.shares_targets(id));
+        let are_formae =
+            [&step.stack, &namesake.stack].map(|id| assessor.services.conventions.shares_targets(id));
         let owner = if namesake.stack == step.stack {
             format!("`{}`", namesake.label)
         } else {

@@ -56,7 +56,7 @@ pub(super) async fn check(
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
     clearance.hide_owner_names(&mut owners).await?;
-    assessment.report(&judge(&prepared.plan, &deletions, &owners, &*assessor.catalog));
+    assessment.report(&judge(&prepared.plan, &deletions, &owners, &*assessor.services.catalog));
     Ok(())
 }
 

@@ -5,6 +5,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
+use crate::shared::history::confirmations::later_confirmation;
 use crate::shared::outdated::expected_version;
 use crate::shared::request::options::SavedAt;
 use crate::shared::steps::changes_state;
@@ -39,8 +40,7 @@ pub(super) async fn check(
     }
     let parts = context.assessor.describer.changed_parts(plan, &assessment.changes);
     let saved = &context.options.saved_confirmations;
-    if let Some(reason) =
-        context.assessor.confirmations.later_confirmation(&plan.project, &parts, saved).await?
+    if let Some(reason) = later_confirmation(&context.assessor.services, &plan.project, &parts, saved).await?
     {
         return Err(ControlError::new(ErrorCode::PlanOutdated, format!("{reason} Plan again.")));
     }
@@ -61,7 +61,7 @@ async fn is_superseded(
     saved_at: SavedAt,
 ) -> Result<bool, ControlError> {
     let GuardContext { plan, assessor, .. } = *context;
-    let has_settings = stack.metadata.is_some() && assessor.conventions.shares_targets(&stack.id);
+    let has_settings = stack.metadata.is_some() && assessor.services.conventions.shares_targets(&stack.id);
     let reconfigures_shared = |step: &Step| is_target_stack(&step.stack) && step.reconfigures_target();
     let is_outdated_by_any = has_settings
         || plan.steps.iter().any(reconfigures_shared)
@@ -70,7 +70,7 @@ async fn is_superseded(
         return Ok(false);
     }
     let key = HistoryKey::of_stack(&plan.project, &stack.key.name);
-    let entries = assessor.reader.history(&key, None, MAX_LATER).await?;
+    let entries = assessor.services.reader.history(&key, None, MAX_LATER).await?;
     let is_whole = entries.len() < MAX_LATER;
     for entry in entries {
         if entry.number <= saved_at.after_operation {
@@ -84,7 +84,9 @@ async fn is_superseded(
         if is_outdated_by_any {
             return Ok(true);
         }
-        let Some(later) = assessor.reader.plan_outline(&operation.id).await? else { return Ok(true) };
+        let Some(later) = assessor.services.reader.plan_outline(&operation.id).await? else {
+            return Ok(true);
+        };
         if later.steps.iter().filter_map(|step| step.row.existing()).any(|row| changed.contains(row)) {
             return Ok(true);
         }
@@ -101,7 +103,7 @@ fn removes(step: &Step) -> bool {
 async fn has_changed_record(context: &GuardContext<'_>) -> Result<bool, ControlError> {
     for write in &context.prepared.records {
         let Some((id, expected)) = expected_version(write) else { continue };
-        if context.assessor.reader.object(id).await?.map(|object| object.version) != expected {
+        if context.assessor.services.reader.object(id).await?.map(|object| object.version) != expected {
             return Ok(true);
         }
     }

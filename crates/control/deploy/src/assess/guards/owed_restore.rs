@@ -19,11 +19,11 @@ pub(super) async fn check(
     if matches!(plan.restore, Some(RestoreRole::Restore { .. })) {
         return Ok(());
     }
-    for note in RestoreNote::all(&*assessor.reader).await? {
+    for note in RestoreNote::all(&*assessor.services.reader).await? {
         if !note.overlaps(plan) {
             continue;
         }
-        let Some(apply) = assessor.reader.operation(&note.apply).await? else { continue };
+        let Some(apply) = assessor.services.reader.operation(&note.apply).await? else { continue };
         // The apply is unfinished, so the lock guard has warned a preview already. A run may find the lock released.
         if !apply.status.is_final() && context.intent != Intent::Run {
             continue;
@@ -39,7 +39,7 @@ pub(super) async fn check(
             let warning = Diagnostic::warning(ErrorCode::PlanOutdatedDiagnostic, Path::root(), message);
             let hint = "a server, or the next change in its project and environment, restores it first";
             assessment.warn_before_start(warning.refined(ErrorCode::UnfinishedOperation).hint(hint));
-        } else if prepared.needs_operation(assessor.conventions) {
+        } else if prepared.needs_operation(assessor.services.conventions) {
             let error = match assessor.locks.blocker(plan, &prepared.rows).await? {
                 Some(holder) => assessor.locks.held(clearance, &holder).await,
                 None => ControlError::new(

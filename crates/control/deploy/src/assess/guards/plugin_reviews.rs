@@ -25,7 +25,7 @@ pub(super) async fn check(
     // The response to the deploy of a template (a formation) has no plan, and a rejected step fails when it runs.
     let deploys_formation = context.intent == Intent::Run
         && !context.options.dry_run
-        && prepared.is_of_formation(assessor.conventions);
+        && prepared.is_of_formation(assessor.services.conventions);
     if !prepared.is_unattended && !deploys_formation {
         assessment.changes = reviewed_changes(context, assessment).await?;
         mark_overwritten_drift(&mut assessment.changes, context.plan, &assessment.drift);
@@ -82,7 +82,7 @@ async fn reviewed_changes(
 fn is_reviewed(context: &GuardContext<'_>, step: &Step) -> bool {
     let RowRef::Existing(row) = &step.row else { return false };
     matches!(step.action, Action::Update | Action::Replace | Action::Delete { .. } | Action::Cleanup { .. })
-        && context.assessor.catalog.is_outside(&step.type_name)
+        && context.assessor.services.catalog.is_outside(&step.type_name)
         && !matches!(context.prepared.observed.get(row), Some(Observation::Failed { .. }))
 }
 

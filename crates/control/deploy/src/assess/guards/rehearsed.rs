@@ -33,7 +33,7 @@ pub(super) async fn check(
         );
         assessment.warn_before_start(Diagnostic::warning(ErrorCode::InputTooLarge, Path::root(), message));
     }
-    let platform = Platform::new(context.assessor.store.clone(), context.assessor.key.clone());
+    let platform = Platform::new(context.assessor.store.clone(), context.assessor.services.key.clone());
     let project = context.plan.project.clone();
     let actor = context.clearance.actor.clone();
     let mut errors = Vec::new();

@@ -78,7 +78,7 @@ pub(super) async fn check(
     }
     let Some(id) = &context.options.review_id else { return Ok(()) };
     // A closed review has no request, and the approval guard refuses it.
-    let Some(request) = context.assessor.reader.object(&ReviewRecord::request_id(id)).await? else {
+    let Some(request) = context.assessor.services.reader.object(&ReviewRecord::request_id(id)).await? else {
         return Ok(());
     };
     let submitted = ObjectMarks::deserialize(&request.doc["object_marks"]).map_err(|_| {
@@ -176,7 +176,7 @@ async fn owned_marks(
             (Observation::Gone { .. }, _) | (_, Some(DriftFound::Gone)) => Mark::Absent,
             (_, Some(DriftFound::Changed(changes))) => {
                 let values = changes.iter().map(|change| serde_json::json!([change.path, change.is]));
-                let digest = digest_of(&assessor.key, &values.collect::<Json>());
+                let digest = digest_of(&assessor.services.key, &values.collect::<Json>());
                 Mark::Digest(serde_json::json!(digest).to_string())
             }
             (_, None) => Mark::Present,
@@ -263,7 +263,7 @@ fn unowned_id(context: &GuardContext<'_>, step: &Step) -> Option<NativeId> {
     if !matches!(step.action, Action::Adopt { .. } | Action::Create | Action::Replace) {
         return None;
     }
-    let catalog = &context.assessor.catalog;
+    let catalog = &context.assessor.services.catalog;
     let rules = catalog.get(&step.type_name)?;
     if rules.abilities().plans || step.is_target() {
         return None;

@@ -14,7 +14,7 @@ pub(super) async fn check(
     // A replacement may have a second step, as its fallback.
     let mut reported = BTreeSet::new();
     for step in &plan.steps {
-        let lost = assessor.conventions.lost_objects(plan, step, &assessor.catalog);
+        let lost = assessor.services.conventions.lost_objects(plan, step, &assessor.services.catalog);
         if lost.is_empty() || !reported.insert(&step.row) {
             continue;
         }

@@ -35,7 +35,7 @@ pub(crate) async fn is_emergency(
     if options.emergency.is_none() || options.review_id.is_some() {
         return Ok(false);
     }
-    let required = Requirements::load(&*assessor.reader, &plan.project).await?;
+    let required = Requirements::load(&*assessor.services.reader, &plan.project).await?;
     let guarded = assessor.approvals.guarded_stacks(&required, plan, &BTreeSet::new()).await?;
     Ok(!guarded.is_empty() && may_skip_approval(caller, &plan.project, guarded.keys()))
 }

@@ -3,9 +3,9 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_services::records::stack_users::{UsingStack, ValueEffect, findings};
 use formwork_core_model::{Diagnostic, ErrorCode, OperationKind, Path, Severity};
 use formwork_services::error::ControlError;
+use formwork_services::records::stack_users::{UsingStack, ValueEffect, findings};
 
 pub(super) async fn check(
     context: &GuardContext<'_>,
@@ -19,18 +19,19 @@ pub(super) async fn check(
     if plan.kind == OperationKind::Delete {
         inside.extend(plan.stacks.iter().map(|stack| stack.id.clone()));
     }
-    let conventions = assessor.conventions;
-    let mut users = match conventions.stack_users(&*assessor.reader, plan, &prepared.records, &inside).await {
-        Ok(users) => users,
-        // A damaged record of another stack must not keep this one from being applied.
-        Err(error) => {
-            tracing::error!(%error, "cannot find the users of a plan's stacks");
-            let message = "Cannot tell which other stacks use the values that this plan changes";
-            let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);
-            assessment.warn([warning.hint("run `formwork drift` afterwards")]);
-            return Ok(());
-        }
-    };
+    let conventions = assessor.services.conventions;
+    let mut users =
+        match conventions.stack_users(&*assessor.services.reader, plan, &prepared.records, &inside).await {
+            Ok(users) => users,
+            // A damaged record of another stack must not keep this one from being applied.
+            Err(error) => {
+                tracing::error!(%error, "cannot find the users of a plan's stacks");
+                let message = "Cannot tell which other stacks use the values that this plan changes";
+                let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);
+                assessment.warn([warning.hint("run `formwork drift` afterwards")]);
+                return Ok(());
+            }
+        };
     for entry in &mut users {
         // An undo changes the user too, although it does not declare it.
         let is_planned = |user: &UsingStack| plan.stacks.iter().any(|stack| stack.id == user.id);

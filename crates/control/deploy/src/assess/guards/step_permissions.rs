@@ -77,7 +77,7 @@ async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissi
     // Types of handlers and plugins are excluded, because they can return any id for a new object.
     let makes = |step: &&Step| {
         matches!(step.action, Action::Create | Action::Replace)
-            && !assessor.catalog.is_outside(&step.type_name)
+            && !assessor.services.catalog.is_outside(&step.type_name)
     };
     let steps = &plan.steps;
     let mut check = PermissionCheck {
@@ -164,7 +164,9 @@ impl<'a> PermissionCheck<'a> {
         }
         wanted.extend(adopted.iter().map(|adopted| (adopted.type_name, adopted.native_id)));
         for (type_name, id) in wanted {
-            if let Some(object) = object_of(&*self.assessor.reader, self.project, type_name, id).await? {
+            if let Some(object) =
+                object_of(&*self.assessor.services.reader, self.project, type_name, id).await?
+            {
                 self.stored.insert(id, object);
             }
         }
@@ -300,7 +302,9 @@ impl<'a> PermissionCheck<'a> {
         let cascade = self.assessor.deletion_rules.cascade(&*self.assessor.store, self.project, &objects);
         for (place, object) in cascade.await? {
             let type_name = TypeName::from(object.type_name.as_str());
-            let Some(request) = deleting(&self.assessor.catalog, self.principal, &object) else { continue };
+            let Some(request) = deleting(&self.assessor.services.catalog, self.principal, &object) else {
+                continue;
+            };
             let allowed = authorise::may(self.principal, &request);
             required.note(deleted[place].0, &type_name, &request.action, allowed);
         }
@@ -309,7 +313,7 @@ impl<'a> PermissionCheck<'a> {
 
     /// The permissions that a type requires, cached; `None` for a type without IAM actions.
     fn access_of(&mut self, type_name: &'a TypeName) -> Option<Arc<Access>> {
-        let catalog = &self.assessor.catalog;
+        let catalog = &self.assessor.services.catalog;
         let found = self.access.entry(type_name).or_insert_with(|| {
             catalog.get(type_name)?.capabilities().iam.as_ref()?;
             Access::of(catalog, type_name).ok().map(Arc::new)

@@ -14,7 +14,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let is_of_formation = context.prepared.is_of_formation(context.assessor.conventions);
+    let is_of_formation = context.prepared.is_of_formation(context.assessor.services.conventions);
     for (unapplied, labels) in &context.prepared.unasked {
         let cause = cause(unapplied, labels);
         let remedy = remedy(unapplied, is_of_formation);

@@ -3,13 +3,13 @@
 //! The row of such an object still has the earlier values. Only the plans of those operations distinguish Formwork's
 //! own change from one that was made by hand afterwards.
 
-use crate::assess::overwrite::OverwriteFinder;
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
     Action, Condition, Json, Observation, OperationStatus, Path, Planned, Row, RowId, RowRef, Step, Stored,
 };
 use formwork_planner::{PatchMark, with_values};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.
@@ -19,52 +19,50 @@ pub(super) const MAX_OPERATIONS: usize = 200;
 /// drift. A row with an interrupted patch has an entry too.
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
-impl OverwriteFinder {
-    /// Collects the declarations that unsuccessful operations sent for the plan's unready rows.
-    ///
-    /// A row has no entry if those operations are not found. Nor has a row whose create never ended: without a
-    /// response, values that the provider has only normalised would look like changes.
-    pub(crate) async fn attempts(&self, prepared: &PreparedPlan) -> Result<Attempts, ControlError> {
-        let is_present =
-            |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
-        let unready: Vec<&Row> =
-            prepared.rows.iter().filter(|row| row.is_unready() && is_present(row)).collect();
-        let mut attempts = Attempts::new();
-        let is_reconcile = prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.is_reconcile);
-        for row in &prepared.rows {
-            let (true, Some(intent)) = (is_reconcile && is_present(row), &row.intent) else { continue };
-            let Some(plan) = self.reader.plan(&intent.operation).await? else { continue };
-            if plan.step(intent.step).is_some_and(|step| is_new_patch(step, row)) {
-                attempts.insert(row.id.clone(), Vec::new());
-            }
+/// Collects the declarations that unsuccessful operations sent for the plan's unready rows.
+///
+/// A row has no entry if those operations are not found. Nor has a row whose create never ended: without a
+/// response, values that the provider has only normalised would look like changes.
+pub(crate) async fn find_attempts(
+    services: &Services,
+    prepared: &PreparedPlan,
+) -> Result<Attempts, ControlError> {
+    let is_present = |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
+    let unready: Vec<&Row> = prepared.rows.iter().filter(|row| row.is_unready() && is_present(row)).collect();
+    let mut attempts = Attempts::new();
+    let is_reconcile = prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.is_reconcile);
+    for row in &prepared.rows {
+        let (true, Some(intent)) = (is_reconcile && is_present(row), &row.intent) else { continue };
+        let Some(plan) = services.reader.plan(&intent.operation).await? else { continue };
+        if plan.step(intent.step).is_some_and(|step| is_new_patch(step, row)) {
+            attempts.insert(row.id.clone(), Vec::new());
         }
-        if unready.is_empty() {
-            return Ok(attempts);
+    }
+    if unready.is_empty() {
+        return Ok(attempts);
+    }
+    let mut created = BTreeSet::new();
+    let latest = services.reader.latest_operations(&prepared.plan.project, None, MAX_OPERATIONS).await?;
+    for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
+        let is_related = unready.iter().any(|row| record.stacks.contains(&row.stack));
+        if record.status == OperationStatus::Succeeded || !is_related {
+            continue;
         }
-        let mut created = BTreeSet::new();
-        let latest = self.reader.latest_operations(&prepared.plan.project, None, MAX_OPERATIONS).await?;
-        for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
-            let is_related = unready.iter().any(|row| record.stacks.contains(&row.stack));
-            if record.status == OperationStatus::Succeeded || !is_related {
-                continue;
-            }
-            let Some(plan) = self.reader.plan(&record.id).await? else { continue };
-            for step in &plan.steps {
-                if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after)
-                {
-                    let sent = attempts.entry(row.id.clone()).or_default();
-                    if !(is_reconcile && is_new_patch(step, row)) {
-                        sent.push(after.clone());
-                    }
-                    if step.action != Action::Update && step.when == Condition::Always {
-                        created.insert(&row.id);
-                    }
+        let Some(plan) = services.reader.plan(&record.id).await? else { continue };
+        for step in &plan.steps {
+            if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after) {
+                let sent = attempts.entry(row.id.clone()).or_default();
+                if !(is_reconcile && is_new_patch(step, row)) {
+                    sent.push(after.clone());
+                }
+                if step.action != Action::Update && step.when == Condition::Always {
+                    created.insert(&row.id);
                 }
             }
         }
-        attempts.retain(|row, _| !created.contains(row));
-        Ok(attempts)
     }
+    attempts.retain(|row, _| !created.contains(row));
+    Ok(attempts)
 }
 
 /// The live properties, with each zero that an attempt sent in place of another value and that the read leaves out, as

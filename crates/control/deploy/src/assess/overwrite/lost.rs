@@ -1,6 +1,5 @@
 //! The effects of a replacement on the objects that name it, where its operation ended before it could repair them.
 
-use super::OverwriteFinder;
 use super::attempts::MAX_OPERATIONS;
 use crate::observe::drift::{DriftFound, ResourceDrift};
 use crate::shared::restore::succeeded_steps;
@@ -9,48 +8,47 @@ use formwork_core_model::{
     Entry, Guard, JournalEntry, OperationStatus, Outcome, Patch, Plan, ProjectId, Row, RowId, Step,
 };
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl OverwriteFinder {
-    /// The rows whose differences are such effects, and so no drift: the object is gone, or has lost the name.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn awaiting_repair(
-        &self,
-        project: &ProjectId,
-        rows: &[Row],
-        drift: Vec<&ResourceDrift>,
-    ) -> Result<BTreeSet<RowId>, ControlError> {
-        let mut found = BTreeSet::new();
-        if drift.is_empty() {
-            return Ok(found);
-        }
-        let drift: BTreeMap<&RowId, &DriftFound> =
-            drift.into_iter().map(|drift| (&drift.row, &drift.found)).collect();
-        let mut drifted: Vec<&Row> = rows.iter().filter(|row| drift.contains_key(&row.id)).collect();
-        let latest = self.reader.latest_operations(project, None, MAX_OPERATIONS).await?;
-        for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
-            // A later success may have seen the object as it should be.
-            if record.status == OperationStatus::Succeeded {
-                drifted.retain(|row| !record.stacks.contains(&row.stack));
-            }
-            if !drifted.iter().any(|row| record.stacks.contains(&row.stack)) {
-                continue;
-            }
-            let Some(plan) = self.reader.plan(&record.id).await? else { continue };
-            if plan.steps.iter().all(|step| step.rereads_after.is_empty()) {
-                continue;
-            }
-            let journal = self.reader.journal(&record.id).await?;
-            for step in unfinished_rereads(&plan, &journal) {
-                let explained =
-                    drifted.iter().find(|row| was_planned_for(step, row) && explains(step, drift[&row.id]));
-                found.extend(explained.map(|row| row.id.clone()));
-            }
-        }
-        Ok(found)
+/// The rows whose differences are such effects, and so no drift: the object is gone, or has lost the name.
+///
+/// # Errors
+/// The store fails.
+pub async fn awaiting_repair(
+    services: &Services,
+    project: &ProjectId,
+    rows: &[Row],
+    drift: Vec<&ResourceDrift>,
+) -> Result<BTreeSet<RowId>, ControlError> {
+    let mut found = BTreeSet::new();
+    if drift.is_empty() {
+        return Ok(found);
     }
+    let drift: BTreeMap<&RowId, &DriftFound> =
+        drift.into_iter().map(|drift| (&drift.row, &drift.found)).collect();
+    let mut drifted: Vec<&Row> = rows.iter().filter(|row| drift.contains_key(&row.id)).collect();
+    let latest = services.reader.latest_operations(project, None, MAX_OPERATIONS).await?;
+    for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
+        // A later success may have seen the object as it should be.
+        if record.status == OperationStatus::Succeeded {
+            drifted.retain(|row| !record.stacks.contains(&row.stack));
+        }
+        if !drifted.iter().any(|row| record.stacks.contains(&row.stack)) {
+            continue;
+        }
+        let Some(plan) = services.reader.plan(&record.id).await? else { continue };
+        if plan.steps.iter().all(|step| step.rereads_after.is_empty()) {
+            continue;
+        }
+        let journal = services.reader.journal(&record.id).await?;
+        for step in unfinished_rereads(&plan, &journal) {
+            let explained =
+                drifted.iter().find(|row| was_planned_for(step, row) && explains(step, drift[&row.id]));
+            found.extend(explained.map(|row| row.id.clone()));
+        }
+    }
+    Ok(found)
 }
 
 fn explains(step: &Step, drift: &DriftFound) -> bool {

@@ -4,27 +4,31 @@
 //! flag.
 
 mod attempts;
-mod lost;
+pub mod lost;
 pub mod patches;
 
+use crate::observe::drift::computed::content_drift;
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
-use crate::observe::drift::{DriftChange, DriftFinder, DriftFound, ResourceDrift};
+use crate::observe::drift::undeclared::reverted_drift;
+use crate::observe::drift::{
+    DriftChange, DriftFound, ResourceDrift, describe_drift, row_drift, unabsorbed_drift,
+    without_changes_ignored_by, without_shared_values,
+};
 use crate::observe::remains;
 use crate::prepare::PreparedPlan;
 use crate::shared::steps::{ResourceKey, key_of};
-use attempts::{Attempts, with_omitted_zeros};
+use attempts::{Attempts, find_attempts, with_omitted_zeros};
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, DeletionPolicy, InstanceKey, IntentKind, Json, Observation, Patch,
-    PatchOp, Path, Planned, Row, RowId, RowRef, RowStatus, Step, Stored, StoredLeaf, Unabsorbed, digest_of,
-    same,
+    Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Observation, Patch, PatchOp, Path,
+    Planned, Row, RowId, RowRef, RowStatus, Step, Stored, StoredLeaf, Unabsorbed, digest_of, same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
 use formwork_services::error::ControlError;
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_services::services::Services;
+use lost::awaiting_repair;
+use patches::add_undone_patches;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// Drift that a plan would overwrite.
 #[derive(Clone, Debug)]
@@ -42,224 +46,234 @@ pub struct Overwrite {
     pub may_be_stale: bool,
 }
 
-/// Finds the drift that a plan would overwrite.
-pub struct OverwriteFinder {
-    pub(crate) drift: Arc<DriftFinder>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
+/// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
+/// object alone, the declaration agrees with the live value, or the change is Formwork's own or nobody's.
+pub(crate) async fn find_overwrites(
+    services: &Services,
+    prepared: &PreparedPlan,
+) -> Result<Vec<Overwrite>, ControlError> {
+    let attempts = find_attempts(services, prepared).await?;
+    // For each row, the steps that write its object.
+    let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
+    let recreated = crate::prepare::relabelled::recreated(prepared);
+    for step in &prepared.plan.steps {
+        if let RowRef::Existing(row) = &step.row
+            && (writes(step) || recreated.contains(&step.id))
+        {
+            effects.entry(row).or_default().push(step);
+        }
+    }
+    // An import takes the place of an object that is gone.
+    for step in &prepared.plan.steps {
+        if let (Action::Adopt { .. }, RowRef::Existing(row)) = (&step.action, &step.row) {
+            effects.remove(row);
+        }
+    }
+    let mut found = Vec::new();
+    for row in &prepared.rows {
+        let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
+            continue;
+        };
+        // Values that other resources of the stack have put in the object are not drift.
+        let row = &*without_shared_values(services, row, seen, &prepared.rows);
+        if let Some(mut overwrite) = row_overwrite(services, row, seen, steps, &attempts)
+            && narrow_by_marks(services, &mut overwrite, row, steps, prepared)
+        {
+            prepared.stack_secrets.conceal_drift(&mut overwrite.drift);
+            found.push(overwrite);
+        }
+    }
+    let drift = found.iter().map(|overwrite| &overwrite.drift).collect();
+    let own = awaiting_repair(services, &prepared.plan.project, &prepared.rows, drift).await?;
+    found.retain(|overwrite| !own.contains(&overwrite.drift.row));
+    add_undone_patches(services, prepared, &mut found).await?;
+    Ok(found)
 }
 
-impl OverwriteFinder {
-    /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
-    /// object alone, the declaration agrees with the live value, or the change is Formwork's own or nobody's.
-    pub(crate) async fn find(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
-        let attempts = self.attempts(prepared).await?;
-        // For each row, the steps that write its object.
-        let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-        let recreated = crate::prepare::relabelled::recreated(prepared);
-        for step in &prepared.plan.steps {
-            if let RowRef::Existing(row) = &step.row
-                && (writes(step) || recreated.contains(&step.id))
-            {
-                effects.entry(row).or_default().push(step);
-            }
-        }
-        // An import takes the place of an object that is gone.
-        for step in &prepared.plan.steps {
-            if let (Action::Adopt { .. }, RowRef::Existing(row)) = (&step.action, &step.row) {
-                effects.remove(row);
-            }
-        }
-        let mut found = Vec::new();
-        for row in &prepared.rows {
-            let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
-                continue;
+/// The changes of a group's objects that its step would overwrite.
+pub fn overwrites_in_group(
+    services: &Services,
+    step: &Step,
+    row: &Row,
+    seen: &Observation,
+) -> Vec<DriftChange> {
+    let found =
+        row_overwrite(services, row, seen, &[step], &Attempts::new()).map(|overwrite| overwrite.drift.found);
+    let (Some(DriftFound::Changed(mut changes)), Observation::Present { properties, .. }) = (found, seen)
+    else {
+        return Vec::new();
+    };
+    changes.retain(|change| !is_unwritten(properties, &change.path));
+    changes
+}
+
+/// The part of an object's drift that these steps overwrite, if any.
+fn row_overwrite(
+    services: &Services,
+    row: &Row,
+    seen: &Observation,
+    steps: &[&Step],
+    attempts: &Attempts,
+) -> Option<Overwrite> {
+    // The other steps of a replacement only make room for it.
+    let replacing = steps.iter().position(|step| step.action == Action::Replace);
+    let steps = replacing.map_or(steps, |at| &steps[at..=at]);
+    let first = steps.first()?;
+    let contents = match seen {
+        Observation::Present { properties, .. } => content_drift(services, row, properties, |change| {
+            steps.iter().any(|step| change.is_lost_by(step))
+        }),
+        _ => Vec::new(),
+    };
+    // Changes that the resource ignores are not drift.
+    let seen = &*without_changes_ignored_by(services, first, row, seen);
+    let undeclared: Vec<_> =
+        reverted_drift(services, first, row, seen).into_iter().map(|property| property.name).collect();
+    let mut drift = match row_drift(services, row, seen, &undeclared) {
+        Some(drift) => drift,
+        None if contents.is_empty() => return None,
+        None => describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])?,
+    };
+    let mut is_undeclared = false;
+    match &mut drift.found {
+        DriftFound::Gone if is_expected_to_be_gone(row) => return None,
+        DriftFound::Unreadable(_) if is_broken_remainder(row, seen) => return None,
+        DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
+        DriftFound::Changed(changes) => {
+            let is_group = services.catalog.is_group(&first.type_name);
+            let is_reverted = |change: &DriftChange| {
+                undeclared.iter().any(|name| {
+                    if is_group {
+                        Path::of([RESOURCES, &**name]).contains(&change.path)
+                    } else {
+                        Path::of([name]) == change.path
+                    }
+                })
             };
-            // Values that other resources of the stack have put in the object are not drift.
-            let row = &*self.drift.without_shared_values(row, seen, &prepared.rows);
-            if let Some(mut overwrite) = self.overwrite(row, seen, steps, &attempts)
-                && self.narrow_by_marks(&mut overwrite, row, steps, prepared)
-            {
-                prepared.stack_secrets.conceal_drift(&mut overwrite.drift);
-                found.push(overwrite);
+            let is_lost = |change: &DriftChange| {
+                !is_group
+                    && !stands_for_content(services, row, &change.path)
+                    && steps.iter().any(|step| !keeps_live_value(services, step, row, seen, change))
+            };
+            let is_unfinished_patch = attempts.get(&row.id).is_some_and(Vec::is_empty);
+            let is_own = |change: &DriftChange| {
+                !is_unfinished_patch && is_own_change(row, seen, &change.path)
+                    || is_attempted(services, row, seen, &change.path, attempts)
+            };
+            changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
+            is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
+            changes.retain(|change| contents.iter().all(|content| content.path != change.path));
+            changes.extend(contents);
+            if changes.is_empty() {
+                return None;
             }
         }
-        let drift = found.iter().map(|overwrite| &overwrite.drift).collect();
-        let own = self.awaiting_repair(&prepared.plan.project, &prepared.rows, drift).await?;
-        found.retain(|overwrite| !own.contains(&overwrite.drift.row));
-        self.add_undone_patches(prepared, &mut found).await?;
-        Ok(found)
+        DriftFound::Gone | DriftFound::Unreadable(_) => {}
     }
+    let is_edited = !declares_as_sent(first, row);
+    Some(Overwrite {
+        resource: key_of(first),
+        drift,
+        is_undeclared,
+        is_edited,
+        mixed_parts: Vec::new(),
+        may_be_stale: false,
+    })
+}
 
-    /// The changes of a group's objects that its step would overwrite.
-    pub fn in_group(&self, step: &Step, row: &Row, seen: &Observation) -> Vec<DriftChange> {
-        let found =
-            self.overwrite(row, seen, &[step], &Attempts::new()).map(|overwrite| overwrite.drift.found);
-        let (Some(DriftFound::Changed(mut changes)), Observation::Present { properties, .. }) = (found, seen)
-        else {
-            return Vec::new();
-        };
-        changes.retain(|change| !is_unwritten(properties, &change.path));
-        changes
-    }
+/// Whether a path is that of an undeclared content attribute, which has its own rule for a loss.
+fn stands_for_content(services: &Services, row: &Row, path: &Path) -> bool {
+    let content = services.catalog.hints().content_attribute(row.type_name.as_str());
+    content.is_some_and(|content| Path::of([content.attribute.as_str()]) == *path)
+        && row.current.as_ref().is_some_and(|object| object.sent.at(path).is_none())
+}
 
-    /// The part of an object's drift that these steps overwrite, if any.
-    fn overwrite(
-        &self,
-        row: &Row,
-        seen: &Observation,
-        steps: &[&Step],
-        attempts: &Attempts,
-    ) -> Option<Overwrite> {
-        // The other steps of a replacement only make room for it.
-        let replacing = steps.iter().position(|step| step.action == Action::Replace);
-        let steps = replacing.map_or(steps, |at| &steps[at..=at]);
-        let first = steps.first()?;
-        let contents = match seen {
-            Observation::Present { properties, .. } => self
-                .drift
-                .content_drift(row, properties, |change| steps.iter().any(|step| change.is_lost_by(step))),
-            _ => Vec::new(),
-        };
-        // Changes that the resource ignores are not drift.
-        let seen = &*self.drift.without_changes_ignored_by(first, row, seen);
-        let undeclared: Vec<_> =
-            self.drift.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
-        let mut drift = match self.drift.row_drift(row, seen, &undeclared) {
-            Some(drift) => drift,
-            None if contents.is_empty() => return None,
-            None => self.drift.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?,
-        };
-        let mut is_undeclared = false;
-        match &mut drift.found {
-            DriftFound::Gone if is_expected_to_be_gone(row) => return None,
-            DriftFound::Unreadable(_) if is_broken_remainder(row, seen) => return None,
-            DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
-            DriftFound::Changed(changes) => {
-                let is_group = self.catalog.is_group(&first.type_name);
-                let is_reverted = |change: &DriftChange| {
-                    undeclared.iter().any(|name| {
-                        if is_group {
-                            Path::of([RESOURCES, &**name]).contains(&change.path)
-                        } else {
-                            Path::of([name]) == change.path
-                        }
-                    })
-                };
-                let is_lost = |change: &DriftChange| {
-                    !is_group
-                        && !self.stands_for_content(row, &change.path)
-                        && steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
-                };
-                let is_unfinished_patch = attempts.get(&row.id).is_some_and(Vec::is_empty);
-                let is_own = |change: &DriftChange| {
-                    !is_unfinished_patch && is_own_change(row, seen, &change.path)
-                        || self.is_attempted(row, seen, &change.path, attempts)
-                };
-                changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
-                is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
-                changes.retain(|change| contents.iter().all(|content| content.path != change.path));
-                changes.extend(contents);
-                if changes.is_empty() {
-                    return None;
-                }
+/// Corrects an overwrite by the marks of the object's read, or by its remains. Returns whether any of it is left.
+fn narrow_by_marks(
+    services: &Services,
+    overwrite: &mut Overwrite,
+    row: &Row,
+    steps: &[&Step],
+    prepared: &PreparedPlan,
+) -> bool {
+    let found = &mut overwrite.drift.found;
+    let live = match (prepared.observed.get(&row.id), prepared.remains.get(&row.id), &row.current) {
+        (Some(Observation::Present { properties, .. }), ..) => properties,
+        (_, Some(left), Some(object)) => {
+            let changes = remains::changes(left, &object.sent);
+            if !changes.is_empty() {
+                *found = DriftFound::Changed(changes);
             }
-            DriftFound::Gone | DriftFound::Unreadable(_) => {}
+            left
         }
-        let is_edited = !declares_as_sent(first, row);
-        Some(Overwrite {
-            resource: key_of(first),
-            drift,
-            is_undeclared,
-            is_edited,
-            mixed_parts: Vec::new(),
-            may_be_stale: false,
-        })
-    }
+        _ => return true,
+    };
+    overwrite.mixed_parts = mixed_parts(live);
+    overwrite.may_be_stale = may_be_stale(live);
+    let DriftFound::Changed(changes) = found else { return !is_unwritten(live, &Path::root()) };
+    let is_declared = |path: &Path| {
+        steps.iter().any(|step| has_declared_checksum(live, path, step, &prepared.secrets, &services.key))
+    };
+    changes.retain(|change| !is_unwritten(live, &change.path) && !is_declared(&change.path));
+    !changes.is_empty()
+}
 
-    /// Whether a path is that of an undeclared content attribute, which has its own rule for a loss.
-    fn stands_for_content(&self, row: &Row, path: &Path) -> bool {
-        let content = self.catalog.hints().content_attribute(row.type_name.as_str());
-        content.is_some_and(|content| Path::of([content.attribute.as_str()]) == *path)
-            && row.current.as_ref().is_some_and(|object| object.sent.at(path).is_none())
-    }
+/// Whether a live value of an unready object may be that of a write which failed to become ready.
+fn is_attempted(
+    services: &Services,
+    row: &Row,
+    seen: &Observation,
+    path: &Path,
+    attempts: &Attempts,
+) -> bool {
+    let (true, Some(object), Observation::Present { properties, .. }) =
+        (row.is_unready(), &row.current, seen)
+    else {
+        return false;
+    };
+    let (Some(sent), Some(rules)) = (attempts.get(&row.id), services.catalog.get(&object.type_name)) else {
+        return true;
+    };
+    // An attempt explains the live value if its own value was secret or unknown, or does not differ.
+    let explains = |after: &Planned| {
+        let live = with_omitted_zeros(properties, &object.echo, after);
+        let open = unabsorbed(rules.schema(), rules.capabilities(), object, &live, after);
+        after.at(path).is_some_and(|value| value.as_plain().is_none())
+            || open.iter().all(|property| Path::of([&property.name]) != *path)
+    };
+    sent.iter().any(explains)
+}
 
-    /// Corrects an overwrite by the marks of the object's read, or by its remains. Returns whether any of it is left.
-    fn narrow_by_marks(
-        &self,
-        overwrite: &mut Overwrite,
-        row: &Row,
-        steps: &[&Step],
-        prepared: &PreparedPlan,
-    ) -> bool {
-        let found = &mut overwrite.drift.found;
-        let live = match (prepared.observed.get(&row.id), prepared.remains.get(&row.id), &row.current) {
-            (Some(Observation::Present { properties, .. }), ..) => properties,
-            (_, Some(left), Some(object)) => {
-                let changes = remains::changes(left, &object.sent);
-                if !changes.is_empty() {
-                    *found = DriftFound::Changed(changes);
-                }
-                left
-            }
-            _ => return true,
-        };
-        overwrite.mixed_parts = mixed_parts(live);
-        overwrite.may_be_stale = may_be_stale(live);
-        let DriftFound::Changed(changes) = found else { return !is_unwritten(live, &Path::root()) };
-        let is_declared = |path: &Path| {
-            steps.iter().any(|step| has_declared_checksum(live, path, step, &prepared.secrets, &self.key))
-        };
-        changes.retain(|change| !is_unwritten(live, &change.path) && !is_declared(&change.path));
-        !changes.is_empty()
+/// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
+fn keeps_live_value(
+    services: &Services,
+    step: &Step,
+    row: &Row,
+    seen: &Observation,
+    change: &DriftChange,
+) -> bool {
+    let (Action::Update | Action::Replace, Some(after)) = (&step.action, &step.after) else {
+        return false;
+    };
+    if let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen)
+        && let Some(rules) = services.catalog.get(&object.type_name)
+        && let Some(secret) = changed_secrets(rules.schema(), object, properties)
+            .iter()
+            .find(|secret| secret.path == change.path)
+    {
+        return crate::observe::drift::keeps_secret(step, properties, secret);
     }
-
-    /// Whether a live value of an unready object may be that of a write which failed to become ready.
-    fn is_attempted(&self, row: &Row, seen: &Observation, path: &Path, attempts: &Attempts) -> bool {
-        let (true, Some(object), Observation::Present { properties, .. }) =
-            (row.is_unready(), &row.current, seen)
-        else {
-            return false;
-        };
-        let (Some(sent), Some(rules)) = (attempts.get(&row.id), self.catalog.get(&object.type_name)) else {
-            return true;
-        };
-        // An attempt explains the live value if its own value was secret or unknown, or does not differ.
-        let explains = |after: &Planned| {
-            let live = with_omitted_zeros(properties, &object.echo, after);
-            let open = unabsorbed(rules.schema(), rules.capabilities(), object, &live, after);
-            after.at(path).is_some_and(|value| value.as_plain().is_none())
-                || open.iter().all(|property| Path::of([&property.name]) != *path)
-        };
-        sent.iter().any(explains)
+    let Some(declared) = after.at(&change.path) else {
+        return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);
+    };
+    // A property that once held a secret is observed only as a digest, even if it is now plain.
+    if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
+        && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
+    {
+        return digest == digest_of(&services.key, declared);
     }
-
-    /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
-    fn keeps_live_value(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
-        let (Action::Update | Action::Replace, Some(after)) = (&step.action, &step.after) else {
-            return false;
-        };
-        if let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen)
-            && let Some(rules) = self.catalog.get(&object.type_name)
-            && let Some(secret) = changed_secrets(rules.schema(), object, properties)
-                .iter()
-                .find(|secret| secret.path == change.path)
-        {
-            return crate::observe::drift::keeps_secret(step, properties, secret);
-        }
-        let Some(declared) = after.at(&change.path) else {
-            return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);
-        };
-        // A property that once held a secret is observed only as a digest, even if it is now plain.
-        if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
-            && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
-        {
-            return digest == digest_of(&self.key, declared);
-        }
-        let Some(Unabsorbed::Changed(open)) = self.drift.unabsorbed(step, row, seen) else { return true };
-        open.iter().all(|property| Path::of([&property.name]) != change.path)
-    }
+    let Some(Unabsorbed::Changed(open)) = unabsorbed_drift(services, step, row, seen) else { return true };
+    open.iter().all(|property| Path::of([&property.name]) != change.path)
 }
 
 /// Whether an update leaves a property that is no longer declared as it is.

@@ -1,8 +1,8 @@
 //! Finds the patches that a stack's source lacks, and those of them that its plan would undo.
 
-use super::{Overwrite, OverwriteFinder, final_patch};
+use super::{Overwrite, final_patch};
 use crate::observe::drift::patches::add_patches;
-use crate::observe::drift::{DriftFound, ResourceDrift};
+use crate::observe::drift::{DriftFound, ResourceDrift, describe_drift};
 use crate::prepare::PreparedPlan;
 use crate::shared::steps::key_of;
 use formwork_core_model::{
@@ -11,6 +11,7 @@ use formwork_core_model::{
 };
 use formwork_planner::{IgnoredChanges, PatchMark, PatchedProperty};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::BTreeMap;
 
 /// The patches of one resource that the source lacks.
@@ -186,37 +187,33 @@ fn interrupted_create(row: &Row) -> Option<ResourceDrift> {
     })
 }
 
-impl OverwriteFinder {
-    /// Adds the patches that a plan would undo. The state shows them, so they are found without a read.
-    pub(super) async fn add_undone_patches(
-        &self,
-        prepared: &PreparedPlan,
-        found: &mut Vec<Overwrite>,
-    ) -> Result<(), ControlError> {
-        let mut all = missing_in(prepared);
-        all.retain(|_, missing| missing.is_undone());
-        let all: Vec<MissingPatch<'_>> = all.into_values().collect();
-        for MissingPatch { row, step, mark, edits, undone } in all {
-            if found.iter().all(|overwrite| overwrite.drift.row != row.id)
-                && let Some(drift) = self
-                    .drift
-                    .describe_drift(row, DriftFound::Changed(Vec::new()), &[])
-                    .or_else(|| interrupted_create(row))
-            {
-                found.push(Overwrite {
-                    resource: key_of(step),
-                    drift,
-                    is_undeclared: false,
-                    is_edited: edits.iter().any(|edit| edit.conflict),
-                    mixed_parts: Vec::new(),
-                    may_be_stale: false,
-                });
-            }
-            let Some(at) = found.iter().position(|overwrite| overwrite.drift.row == row.id) else { continue };
-            let drift = &mut found[at].drift;
-            add_patches(&*self.reader, row, &mark, undone, drift).await?;
-            prepared.stack_secrets.conceal_drift(drift);
+/// Adds the patches that a plan would undo. The state shows them, so they are found without a read.
+pub(super) async fn add_undone_patches(
+    services: &Services,
+    prepared: &PreparedPlan,
+    found: &mut Vec<Overwrite>,
+) -> Result<(), ControlError> {
+    let mut all = missing_in(prepared);
+    all.retain(|_, missing| missing.is_undone());
+    let all: Vec<MissingPatch<'_>> = all.into_values().collect();
+    for MissingPatch { row, step, mark, edits, undone } in all {
+        if found.iter().all(|overwrite| overwrite.drift.row != row.id)
+            && let Some(drift) = describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])
+                .or_else(|| interrupted_create(row))
+        {
+            found.push(Overwrite {
+                resource: key_of(step),
+                drift,
+                is_undeclared: false,
+                is_edited: edits.iter().any(|edit| edit.conflict),
+                mixed_parts: Vec::new(),
+                may_be_stale: false,
+            });
         }
-        Ok(())
+        let Some(at) = found.iter().position(|overwrite| overwrite.drift.row == row.id) else { continue };
+        let drift = &mut found[at].drift;
+        add_patches(&*services.reader, row, &mark, undone, drift).await?;
+        prepared.stack_secrets.conceal_drift(drift);
     }
+    Ok(())
 }

@@ -36,7 +36,11 @@ impl Circumstances {
 impl RuleRunner {
     /// The present circumstances of a project, without those of a request.
     pub async fn circumstances(&self, project: &ProjectId) -> Result<Circumstances, ControlError> {
-        self.circumstances_of(project, self.conventions.stack_names(&*self.reader, project).await?).await
+        self.circumstances_of(
+            project,
+            self.services.conventions.stack_names(&*self.services.reader, project).await?,
+        )
+        .await
     }
 
     /// The same, as far as they concern the stacks of a plan's changes.
@@ -50,8 +54,11 @@ impl RuleRunner {
         for JudgedChange { change, .. } in subjects {
             names.extend(change.stack.iter().chain(&change.former_stack).cloned());
         }
-        self.circumstances_of(project, self.conventions.stacks_called(&*self.reader, project, names).await?)
-            .await
+        self.circumstances_of(
+            project,
+            self.services.conventions.stacks_called(&*self.services.reader, project, names).await?,
+        )
+        .await
     }
 
     async fn circumstances_of(
@@ -59,8 +66,9 @@ impl RuleRunner {
         project: &ProjectId,
         stacks: BTreeMap<StackId, String>,
     ) -> Result<Circumstances, ControlError> {
-        let environments = self.conventions.environments_by_name(&*self.reader, stacks).await?;
-        let guarded = Requirements::load(&*self.reader, project).await?.stacks.into_keys().collect();
+        let environments =
+            self.services.conventions.environments_by_name(&*self.services.reader, stacks).await?;
+        let guarded = Requirements::load(&*self.services.reader, project).await?.stacks.into_keys().collect();
         Ok(Circumstances { environments, guarded, selected_environment: None, is_emergency: false })
     }
 }

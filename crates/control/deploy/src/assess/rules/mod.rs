@@ -15,16 +15,13 @@ pub(crate) use stored::check_rule;
 pub use stored::{MAX_RULES, StoredRule, StoredRules};
 
 use crate::prepare::PreparedPlan;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::history::Notes;
 use crate::shared::request::options::RequestOptions;
 use formwork_core_model::{Diagnostic, Diagnostics, Path, Plan, Severity};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
-use formwork_services::services::rule_engine::{LoadedRule, RuleChange, RuleEngine};
-use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
+use formwork_services::services::rule_engine::{LoadedRule, RuleChange};
 use known_types::KnownTypes;
 use names::NameCheck;
 use serde::{Deserialize, Serialize};
@@ -55,10 +52,7 @@ pub(crate) struct RuleResults {
 
 /// The evaluator of rules, and the processors that it may use.
 pub struct RuleRunner {
-    reader: Arc<dyn Reader>,
-    catalog: Arc<TypeCatalog>,
-    conventions: &'static dyn StackConventions,
-    engine: Option<Arc<dyn RuleEngine>>,
+    services: Arc<Services>,
     for_stored: BlockingPool,
     /// A separate pool for the rules that requests send, so that a caller's slow rules do not delay the operations of
     /// others.
@@ -66,12 +60,9 @@ pub struct RuleRunner {
 }
 
 impl RuleRunner {
-    pub(crate) fn new(services: &Services, conventions: &'static dyn StackConventions) -> Self {
+    pub(crate) fn new(services: &Arc<Services>) -> Self {
         Self {
-            reader: services.reader.clone(),
-            catalog: services.catalog.clone(),
-            conventions,
-            engine: services.rules.clone(),
+            services: services.clone(),
             for_stored: BlockingPool::default(),
             for_sent: BlockingPool::default(),
         }
@@ -79,14 +70,14 @@ impl RuleRunner {
 
     /// Evaluates a rule's source. The error is a message for the user.
     fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
-        self.engine.as_ref().ok_or("this server cannot evaluate rules")?.load(source)
+        self.services.rules.as_ref().ok_or("this server cannot evaluate rules")?.load(source)
     }
 
     /// The types that rules can name.
     pub fn known_types(&self) -> KnownTypes<'_> {
         KnownTypes::new(
-            &self.catalog,
-            self.engine.as_ref().map(|engine| engine.built_in_types()).unwrap_or_default(),
+            &self.services.catalog,
+            self.services.rules.as_ref().map(|engine| engine.built_in_types()).unwrap_or_default(),
         )
     }
 
@@ -100,7 +91,7 @@ impl RuleRunner {
         options: &RequestOptions,
         is_emergency: bool,
     ) -> Result<RuleResults, ControlError> {
-        let stored = StoredRules::load(&*self.reader, &prepared.plan.project).await?.rules;
+        let stored = StoredRules::load(&*self.services.reader, &prepared.plan.project).await?.rules;
         let mut sent: Vec<(&str, &str)> =
             options.project_rules.iter().map(|(name, source)| (&**name, &**source)).collect();
         if sent.len() > MAX_RULES {
@@ -114,8 +105,9 @@ impl RuleRunner {
         }
         let known = self.known_types();
         // The changes of the plan, in the form that rules get.
-        let mut subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
-        let renames = self.conventions.renamed_stacks(&prepared.plan);
+        let mut subjects =
+            subjects::subjects(self.services.conventions, &known, &prepared.plan, Some(prepared));
+        let renames = self.services.conventions.renamed_stacks(&prepared.plan);
         let mut circumstances = self.circumstances_for(&prepared.plan.project, &subjects, &renames).await?;
         let planned_for = || prepared.notes.planned_from.as_ref()?.environment.clone();
         circumstances.selected_environment =
@@ -210,8 +202,8 @@ impl RuleRunner {
         circumstances: &Circumstances,
     ) -> (usize, Vec<Diagnostic>) {
         let run = || {
-            let mut subjects = subjects::subjects(self.conventions, known, plan, None);
-            circumstances.add_to(&mut subjects, &self.conventions.renamed_stacks(plan));
+            let mut subjects = subjects::subjects(self.services.conventions, known, plan, None);
+            circumstances.add_to(&mut subjects, &self.services.conventions.renamed_stacks(plan));
             let verdict =
                 RuleInputs { subjects: &subjects, notes: &Notes::default(), known }.verdict(name, rule);
             // A test has the warnings of names once, and not for each plan.

@@ -8,7 +8,6 @@ use super::sides::{Sides, patched};
 use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
 use crate::prepare::PreparedPlan;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::secrets::attributes::shown_inner_attributes;
 use formwork_core_model::group::{Declaration, RESOURCES, is_unplanned};
 use formwork_core_model::{
@@ -16,6 +15,7 @@ use formwork_core_model::{
     TARGET_TYPE, Tree, mask,
 };
 use formwork_rules::Wildcards;
+use formwork_services::services::conventions::StackConventions;
 use formwork_services::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
 use std::collections::HashMap;
 

@@ -162,11 +162,13 @@ impl Consultant {
                 continue;
             }
             if !deferred.logs.contains_key(&row.stack) {
-                deferred.logs.insert(row.stack.clone(), ReadLog::of(&*self.reader, &row.stack).await?.0);
-                stranded.extend(StrandedRows::of(&*self.reader, &row.stack).await?.0.rows);
+                deferred
+                    .logs
+                    .insert(row.stack.clone(), ReadLog::of(&*self.services.reader, &row.stack).await?.0);
+                stranded.extend(StrandedRows::of(&*self.services.reader, &row.stack).await?.0.rows);
             }
             if deferred.forces_all && !known_drift.contains_key(&row.stack) {
-                known_drift.insert(&row.stack, KnownDrift::load(&*self.reader, &row.stack).await?);
+                known_drift.insert(&row.stack, KnownDrift::load(&*self.services.reader, &row.stack).await?);
             }
             // The request would overwrite drift that the last sync found, so the object must be read.
             let is_overwritten = known_drift
@@ -175,7 +177,7 @@ impl Consultant {
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
                 let config = read_log::stored_config(target_of(&targets, &row.stack, target));
-                PlanningBasis::of(&self.catalog, &object.type_name, target, &config)
+                PlanningBasis::of(&self.services.catalog, &object.type_name, target, &config)
             });
             let is_trusted = self.is_settled(row)
                 && deferred.logs[&row.stack].is_up_to_date(&row.id, basis.as_ref())
@@ -202,10 +204,10 @@ impl Consultant {
         let has_failed = row.status == RowStatus::Failed || row.failure.is_some();
         let is_unfinished = row.intent.is_some() || !row.deposed.is_empty();
         let depends_on_outside =
-            self.catalog.is_group(&object.type_name) && group::depends_on_outside(object);
+            self.services.catalog.is_group(&object.type_name) && group::depends_on_outside(object);
         // The read of an unknown type reports it.
         object.certainty == Certainty::Certain
-            && self.catalog.get(&object.type_name).is_some()
+            && self.services.catalog.get(&object.type_name).is_some()
             && !has_failed
             && !is_unfinished
             && !depends_on_outside
@@ -218,7 +220,8 @@ impl Consultant {
         for target in targets {
             if is_target_stack(&target.stack) {
                 // The safety check reports a damaged record.
-                let record = Displacements::of(&*self.reader, &target.id, true).await?.unwrap_or_default();
+                let record =
+                    Displacements::of(&*self.services.reader, &target.id, true).await?.unwrap_or_default();
                 displaced.extend(record.entries.into_iter().flat_map(|entry| entry.rows));
             }
         }

@@ -12,12 +12,12 @@ pub use effect::ShownAction;
 pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
-use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, InputLeaf, InstanceKey, Json, Metadata, Observation, Path,
     Plan, PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,
 };
 use formwork_planner::{PartialText, ProviderValue, ReferenceNames};
+use formwork_services::services::conventions::StackConventions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

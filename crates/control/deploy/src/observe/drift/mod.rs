@@ -2,14 +2,15 @@
 //!
 //! Drift is *absorbed* once the declaration contains it.
 
-mod computed;
+pub mod computed;
 pub mod known_drift;
 pub mod patches;
 pub mod read_marks;
-mod undeclared;
+pub(crate) mod undeclared;
 
 use super::drift::read_marks::{is_unwritten, mixed_parts};
 use crate::shared::secrets::attributes::shown_inner_attributes;
+use computed::content_drift;
 use formwork_core_model::group::{RESOURCES, inner_path, is_group, type_in};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
@@ -21,9 +22,10 @@ use formwork_planner::{
     without_shared,
 };
 use formwork_secret::MIN_SECRET_BYTES;
-use formwork_services::types::catalog::TypeCatalog;
+use formwork_services::services::Services;
 use std::borrow::Cow;
 use std::sync::Arc;
+use undeclared::reverted_drift;
 
 /// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]
@@ -106,235 +108,248 @@ pub struct DriftChange {
     pub is: Option<Json>,
 }
 
-/// Compares observations with the properties that were last applied. It does no I/O.
-pub struct DriftFinder {
-    pub(crate) catalog: Arc<TypeCatalog>,
+/// An observation of a row's object, with the ignored properties reset to their last response.
+pub fn without_ignored_changes<'o>(
+    services: &Services,
+    ignored: Option<&IgnoredChanges>,
+    row: &Row,
+    seen: &'o Observation,
+) -> Cow<'o, Observation> {
+    let (Some(ignored), Some(object)) = (ignored, &row.current) else { return Cow::Borrowed(seen) };
+    let mut seen = seen.clone();
+    if let Observation::Present { properties, .. } = &mut seen {
+        let rules = services.catalog.get(&object.type_name);
+        *properties =
+            ignored.as_answered(rules.as_ref().map(|rules| &**rules.schema()), properties, &object.echo);
+    }
+    Cow::Owned(seen)
 }
 
-impl DriftFinder {
-    /// An observation of a row's object, with the ignored properties reset to their last response.
-    pub fn without_ignored_changes<'o>(
-        &self,
-        ignored: Option<&IgnoredChanges>,
-        row: &Row,
-        seen: &'o Observation,
-    ) -> Cow<'o, Observation> {
-        let (Some(ignored), Some(object)) = (ignored, &row.current) else { return Cow::Borrowed(seen) };
-        let mut seen = seen.clone();
-        if let Observation::Present { properties, .. } = &mut seen {
-            let rules = self.catalog.get(&object.type_name);
-            *properties =
-                ignored.as_answered(rules.as_ref().map(|rules| &**rules.schema()), properties, &object.echo);
-        }
-        Cow::Owned(seen)
-    }
+/// An observation without the changes that a step ignores. A path counts from the plan that adds it.
+pub(crate) fn without_changes_ignored_by<'o>(
+    services: &Services,
+    step: &Step,
+    row: &Row,
+    seen: &'o Observation,
+) -> Cow<'o, Observation> {
+    without_ignored_changes(services, ignored_by(services, step).as_ref(), row, seen)
+}
 
-    /// An observation without the changes that a step ignores. A path counts from the plan that adds it.
-    pub(crate) fn without_changes_ignored_by<'o>(
-        &self,
-        step: &Step,
-        row: &Row,
-        seen: &'o Observation,
-    ) -> Cow<'o, Observation> {
-        self.without_ignored_changes(self.ignored_by(step).as_ref(), row, seen)
+/// Adjusts a row so that the values which other resources of its stack have put in its object are not drift.
+pub fn without_shared_values<'r>(
+    services: &Services,
+    row: &'r Row,
+    seen: &Observation,
+    rows: &[Row],
+) -> Cow<'r, Row> {
+    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+        return Cow::Borrowed(row);
+    };
+    let rules = if object.unset.is_empty() { None } else { services.catalog.get(&object.type_name) };
+    match rules
+        .and_then(|rules| without_shared(rules.schema(), services.catalog.hints(), row, properties, rows))
+    {
+        Some(object) => Cow::Owned(Row { current: Some(object), ..row.clone() }),
+        None => Cow::Borrowed(row),
     }
+}
 
-    /// Adjusts a row so that the values which other resources of its stack have put in its object are not drift.
-    pub fn without_shared_values<'r>(&self, row: &'r Row, seen: &Observation, rows: &[Row]) -> Cow<'r, Row> {
-        let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
-            return Cow::Borrowed(row);
-        };
-        let rules = if object.unset.is_empty() { None } else { self.catalog.get(&object.type_name) };
-        match rules
-            .and_then(|rules| without_shared(rules.schema(), self.catalog.hints(), row, properties, rows))
-        {
-            Some(object) => Cow::Owned(Row { current: Some(object), ..row.clone() }),
-            None => Cow::Borrowed(row),
-        }
+/// The changes that a step ignores, by itself or through its provider.
+fn ignored_by(services: &Services, step: &Step) -> Option<IgnoredChanges> {
+    IgnoredChanges::of(&step.metadata).or_else(|| {
+        let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
+        let rules = services.catalog.get(&step.type_name)?;
+        let ignored = IgnoredChanges::of_provider(&paths.masked())?;
+        Lifecycle::is_left_to_provider(&*rules).then_some(ignored)
+    })
+}
+
+/// The drift of a step's object that its declaration does not already contain, if any.
+pub fn unabsorbed_drift(
+    services: &Services,
+    step: &Step,
+    row: &Row,
+    observation: &Observation,
+) -> Option<Unabsorbed> {
+    let object = row.current.as_ref()?;
+    let declared = step.after.as_ref()?;
+    if !step.action.has_effect() || object.type_name != step.type_name {
+        return None;
     }
-
-    /// The changes that a step ignores, by itself or through its provider.
-    fn ignored_by(&self, step: &Step) -> Option<IgnoredChanges> {
-        IgnoredChanges::of(&step.metadata).or_else(|| {
-            let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
-            let rules = self.catalog.get(&step.type_name)?;
-            let ignored = IgnoredChanges::of_provider(&paths.masked())?;
-            Lifecycle::is_left_to_provider(&*rules).then_some(ignored)
-        })
-    }
-
-    /// The drift of a step's object that its declaration does not already contain, if any.
-    pub fn unabsorbed(&self, step: &Step, row: &Row, observation: &Observation) -> Option<Unabsorbed> {
-        let object = row.current.as_ref()?;
-        let declared = step.after.as_ref()?;
-        if !step.action.has_effect() || object.type_name != step.type_name {
-            return None;
-        }
-        let observation = &*self.without_changes_ignored_by(step, row, observation);
-        match observation {
-            Observation::Failed { .. } => None,
-            Observation::Gone { .. } => Some(Unabsorbed::Gone),
-            Observation::Present { properties, .. } => {
-                if self.catalog.is_group(&object.type_name) {
-                    let open = self.reverted(step, row, observation);
-                    return (!open.is_empty()).then_some(Unabsorbed::Changed(open));
-                }
-                let rules = self.catalog.get(&object.type_name)?;
-                let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, properties));
-                let seen = as_declared.as_ref().unwrap_or(properties);
-                let mut open = match self.ignored_by(step) {
-                    Some(ignored) => {
-                        ignored.unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared)
-                    }
-                    None => unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared),
-                };
-                if let (Some(_), Action::Update, Patch::Final(patch)) =
-                    (&as_declared, &step.action, &step.patch)
-                {
-                    // The provider leaves the other properties alone: their values are equivalent, or their changes
-                    // are ignored.
-                    open.retain(|property| {
-                        patch.iter().any(|change| Path::of([&property.name]).contains(&change.path))
-                    });
-                }
-                if let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) {
-                    // A value in an omitted property that the plan leaves alone may be another resource's.
-                    open.retain(|property| {
-                        let path = Path::of([&property.name]);
-                        !object.unset.contains(&property.name)
-                            || patch.iter().any(|change| path.contains(&change.path))
-                    });
-                }
-                open.extend(self.reverted(step, row, observation));
-                for change in changed_secrets(rules.schema(), object, properties) {
-                    if !keeps_secret(step, properties, &change) {
-                        add_secret(&mut open, &change.path);
-                    }
-                }
-                if !mixed_parts(properties).is_empty() {
-                    for property in &mut open {
-                        property.amendments.clear();
-                    }
-                }
-                (!open.is_empty()).then_some(Unabsorbed::Changed(open))
+    let observation = &*without_changes_ignored_by(services, step, row, observation);
+    match observation {
+        Observation::Failed { .. } => None,
+        Observation::Gone { .. } => Some(Unabsorbed::Gone),
+        Observation::Present { properties, .. } => {
+            if services.catalog.is_group(&object.type_name) {
+                let open = reverted_drift(services, step, row, observation);
+                return (!open.is_empty()).then_some(Unabsorbed::Changed(open));
             }
+            let rules = services.catalog.get(&object.type_name)?;
+            let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, properties));
+            let seen = as_declared.as_ref().unwrap_or(properties);
+            let mut open = match ignored_by(services, step) {
+                Some(ignored) => {
+                    ignored.unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared)
+                }
+                None => unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared),
+            };
+            if let (Some(_), Action::Update, Patch::Final(patch)) = (&as_declared, &step.action, &step.patch)
+            {
+                // The provider leaves the other properties alone: their values are equivalent, or their changes
+                // are ignored.
+                open.retain(|property| {
+                    patch.iter().any(|change| Path::of([&property.name]).contains(&change.path))
+                });
+            }
+            if let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) {
+                // A value in an omitted property that the plan leaves alone may be another resource's.
+                open.retain(|property| {
+                    let path = Path::of([&property.name]);
+                    !object.unset.contains(&property.name)
+                        || patch.iter().any(|change| path.contains(&change.path))
+                });
+            }
+            open.extend(reverted_drift(services, step, row, observation));
+            for change in changed_secrets(rules.schema(), object, properties) {
+                if !keeps_secret(step, properties, &change) {
+                    add_secret(&mut open, &change.path);
+                }
+            }
+            if !mixed_parts(properties).is_empty() {
+                for property in &mut open {
+                    property.amendments.clear();
+                }
+            }
+            (!open.is_empty()).then_some(Unabsorbed::Changed(open))
         }
     }
+}
 
-    /// The drift of a row's object, if any. `reverted` has the properties whose changes outside the declaration count
-    /// too.
-    pub(crate) fn row_drift(
-        &self,
-        row: &Row,
-        observation: &Observation,
-        reverted: &[Arc<str>],
-    ) -> Option<ResourceDrift> {
-        let found = match observation {
-            Observation::Present { properties, .. } => self.changed(row, properties, reverted)?,
-            Observation::Gone { .. } => DriftFound::Gone,
-            Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
-        };
-        self.describe_drift(row, found, reverted)
-    }
-
-    /// Whether the resources of a type are groups of inner objects.
-    pub fn is_group(&self, type_name: &TypeName) -> bool {
-        self.catalog.is_group(type_name)
-    }
-
-    /// The drift of a row's object that the last sync has recorded. No provider is called.
-    pub fn recorded_drift(&self, row: &Row) -> Option<ResourceDrift> {
-        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-        let (seen, _) = object.observed.as_ref()?;
-        self.describe_drift(row, self.changed(row, seen, &[])?, &[])
-    }
-
-    /// Like [`recorded_drift`](Self::recorded_drift), and also for a deleted object or a group.
-    pub fn synced_drift(&self, row: &Row, known: &known_drift::KnownDrift) -> Option<ResourceDrift> {
-        if let Some(since) = known.gone_since(row) {
-            let drift = self.describe_drift(row, DriftFound::Gone, &[])?;
-            return Some(ResourceDrift { first_seen: Some(since), ..drift });
+/// The drift of a row's object, if any. `reverted` has the properties whose changes outside the declaration count
+/// too.
+pub(crate) fn row_drift(
+    services: &Services,
+    row: &Row,
+    observation: &Observation,
+    reverted: &[Arc<str>],
+) -> Option<ResourceDrift> {
+    let found = match observation {
+        Observation::Present { properties, .. } => {
+            changed_since_applied(services, row, properties, reverted)?
         }
-        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-        if self.is_group(&object.type_name) {
-            // Only its plugin can say which of the differences count.
-            let drift = self.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
-            return Some(ResourceDrift { changed_after: None, ..drift });
-        }
-        self.recorded_drift(row)
-    }
+        Observation::Gone { .. } => DriftFound::Gone,
+        Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
+    };
+    describe_drift(services, row, found, reverted)
+}
 
-    /// Like [`synced_drift`](Self::synced_drift), and with the patches that the stack's source lacks.
-    pub fn stored_drift(&self, row: &Row, known: &known_drift::KnownDrift) -> Option<ResourceDrift> {
-        let synced = self.synced_drift(row, known);
-        let Some((mark, patched)) = patches::patches_of(row) else { return synced };
-        let mut drift = synced.or_else(|| self.describe_drift(row, DriftFound::Changed(Vec::new()), &[]))?;
-        patches::add_values(&mark, patched, &mut drift);
-        Some(drift)
-    }
+/// The drift of a row's object that the last sync has recorded. No provider is called.
+pub fn recorded_drift(services: &Services, row: &Row) -> Option<ResourceDrift> {
+    let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+    let (seen, _) = object.observed.as_ref()?;
+    describe_drift(services, row, changed_since_applied(services, row, seen, &[])?, &[])
+}
 
-    /// Builds the drift report for a row's object, with the times between which the drift occurred.
-    pub fn describe_drift(
-        &self,
-        row: &Row,
-        found: DriftFound,
-        reverted: &[Arc<str>],
-    ) -> Option<ResourceDrift> {
-        let object = row.current.as_ref()?;
-        // The last recorded observation, if it still had no drift.
-        let as_applied =
-            object.observed.as_ref().filter(|(seen, _)| self.changed(row, seen, reverted).is_none());
-        Some(ResourceDrift {
-            row: row.id.clone(),
-            logical_id: row.label.to_string(),
-            resource_type: object.type_name.clone(),
-            physical_resource_id: object.native_id.clone(),
-            changed_after: as_applied.map(|(_, at)| *at),
-            first_seen: if matches!(found, DriftFound::Changed(_)) { object.drifted_since } else { None },
-            place: None,
-            patch: None,
-            found,
-        })
+/// Like [`recorded_drift`], and also for a deleted object or a group.
+pub fn synced_drift(
+    services: &Services,
+    row: &Row,
+    known: &known_drift::KnownDrift,
+) -> Option<ResourceDrift> {
+    if let Some(since) = known.gone_since(row) {
+        let drift = describe_drift(services, row, DriftFound::Gone, &[])?;
+        return Some(ResourceDrift { first_seen: Some(since), ..drift });
     }
+    let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+    if services.catalog.is_group(&object.type_name) {
+        // Only its plugin can say which of the differences count.
+        let drift = describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])?;
+        return Some(ResourceDrift { changed_after: None, ..drift });
+    }
+    recorded_drift(services, row)
+}
 
-    /// The differences between a row's object as applied and its live properties; `None` if there are none.
-    pub(crate) fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
-        let object = row.current.as_ref()?;
-        let Some(rules) = self.catalog.get(&object.type_name) else {
-            return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
-        };
-        let mut contents = self.content_drift(row, live, |change| {
-            !change.is_ignored(row.declared_metadata(), &object.sent.masked())
-        });
-        if is_group(&object.type_name, rules.abilities()) {
-            let mut changes = inner_drift(&object.echo, live, reverted, self.catalog.hints());
-            contents.retain(|content| changes.iter().all(|change| !change.path.contains(&content.path)));
-            changes.extend(contents);
-            return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
-        }
-        contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
-        let ignored = IgnoredChanges::of(row.declared_metadata());
-        let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
-        let live = quiet.as_ref().unwrap_or(live);
-        let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
-        let seen = as_declared.as_ref().unwrap_or(live);
-        let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
-        let shown = |change: PatchOp| DriftChange {
-            path: change.path,
-            was: change.before.map(|before| before.masked()),
-            is: change.after.map(|after| after.masked()),
-        };
-        let undeclared = reverted.iter().filter_map(|name| {
-            let path = Path::of([name]);
-            let [was, is] =
-                [&object.echo, live].map(|response| response.at(&path).map(|value| value.masked()));
-            (was != is).then_some(DriftChange { path, was, is })
-        });
-        let secrets = changed_secrets(rules.schema(), object, live);
-        let changes: Vec<_> =
-            declared.into_iter().chain(secrets).map(shown).chain(undeclared).chain(contents).collect();
-        (!changes.is_empty()).then_some(DriftFound::Changed(changes))
+/// Like [`synced_drift`], and with the patches that the stack's source lacks.
+pub fn stored_drift(
+    services: &Services,
+    row: &Row,
+    known: &known_drift::KnownDrift,
+) -> Option<ResourceDrift> {
+    let synced = synced_drift(services, row, known);
+    let Some((mark, patched)) = patches::patches_of(row) else { return synced };
+    let mut drift = synced.or_else(|| describe_drift(services, row, DriftFound::Changed(Vec::new()), &[]))?;
+    patches::add_values(&mark, patched, &mut drift);
+    Some(drift)
+}
+
+/// Builds the drift report for a row's object, with the times between which the drift occurred.
+pub fn describe_drift(
+    services: &Services,
+    row: &Row,
+    found: DriftFound,
+    reverted: &[Arc<str>],
+) -> Option<ResourceDrift> {
+    let object = row.current.as_ref()?;
+    // The last recorded observation, if it still had no drift.
+    let as_applied = object
+        .observed
+        .as_ref()
+        .filter(|(seen, _)| changed_since_applied(services, row, seen, reverted).is_none());
+    Some(ResourceDrift {
+        row: row.id.clone(),
+        logical_id: row.label.to_string(),
+        resource_type: object.type_name.clone(),
+        physical_resource_id: object.native_id.clone(),
+        changed_after: as_applied.map(|(_, at)| *at),
+        first_seen: if matches!(found, DriftFound::Changed(_)) { object.drifted_since } else { None },
+        place: None,
+        patch: None,
+        found,
+    })
+}
+
+/// The differences between a row's object as applied and its live properties; `None` if there are none.
+pub(crate) fn changed_since_applied(
+    services: &Services,
+    row: &Row,
+    live: &Stored,
+    reverted: &[Arc<str>],
+) -> Option<DriftFound> {
+    let object = row.current.as_ref()?;
+    let Some(rules) = services.catalog.get(&object.type_name) else {
+        return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
+    };
+    let mut contents = content_drift(services, row, live, |change| {
+        !change.is_ignored(row.declared_metadata(), &object.sent.masked())
+    });
+    if is_group(&object.type_name, rules.abilities()) {
+        let mut changes = inner_drift(&object.echo, live, reverted, services.catalog.hints());
+        contents.retain(|content| changes.iter().all(|change| !change.path.contains(&content.path)));
+        changes.extend(contents);
+        return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
     }
+    contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
+    let ignored = IgnoredChanges::of(row.declared_metadata());
+    let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
+    let live = quiet.as_ref().unwrap_or(live);
+    let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
+    let seen = as_declared.as_ref().unwrap_or(live);
+    let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
+    let shown = |change: PatchOp| DriftChange {
+        path: change.path,
+        was: change.before.map(|before| before.masked()),
+        is: change.after.map(|after| after.masked()),
+    };
+    let undeclared = reverted.iter().filter_map(|name| {
+        let path = Path::of([name]);
+        let [was, is] = [&object.echo, live].map(|response| response.at(&path).map(|value| value.masked()));
+        (was != is).then_some(DriftChange { path, was, is })
+    });
+    let secrets = changed_secrets(rules.schema(), object, live);
+    let changes: Vec<_> =
+        declared.into_iter().chain(secrets).map(shown).chain(undeclared).chain(contents).collect();
+    (!changes.is_empty()).then_some(DriftFound::Changed(changes))
 }
 
 /// Whether a step certainly leaves a secret as it was changed outside.

@@ -12,7 +12,7 @@ pub(crate) mod texts;
 use self::texts::{has_ignored_text, managed_texts, new_texts};
 use crate::authorise::Clearance;
 use crate::observe::Observer;
-use crate::observe::drift::{DriftFound, ResourceDrift};
+use crate::observe::drift::{DriftFound, ResourceDrift, changed_since_applied};
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
     Catalog, Digest, Json, Observation, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, StackId, Stored,
@@ -128,7 +128,7 @@ impl Observer {
                 if let (Some(object), Some(Observation::Present { properties, .. })) =
                     (&row.current, reads.get_mut(&row.id))
                 {
-                    secrets.conceal_read(properties, &object.echo, &self.key);
+                    secrets.conceal_read(properties, &object.echo, &self.services.key);
                 }
             }
             Ok(())
@@ -166,8 +166,8 @@ impl Observer {
         stack: &StackId,
         sources: SecretSources<'_>,
     ) -> Result<StackSecrets, ControlError> {
-        let mut rows = self.reader.rows(stack).await?;
-        rows.extend(self.reader.rows(&target_stack(project)).await?);
+        let mut rows = self.services.reader.rows(stack).await?;
+        rows.extend(self.services.reader.rows(&target_stack(project)).await?);
         let selected = BTreeSet::from([stack.clone()]);
         let SecretSources::StateAndProviders(clearance, reads) = sources else {
             return Ok(self.stack_secrets(principal, project, &rows, &selected, sources).await);
@@ -190,8 +190,8 @@ impl Observer {
     /// Whether a read shows that one of a row's secrets has another value, and that change is not ignored.
     fn has_changed_secret(&self, row: &Row, live: &Stored) -> bool {
         let Some(object) = row.current.as_ref().filter(|object| object.echo != *live) else { return false };
-        let Some(rules) = self.catalog.get(&object.type_name) else { return false };
-        if self.catalog.is_group(&object.type_name) {
+        let Some(rules) = self.services.catalog.get(&object.type_name) else { return false };
+        if self.services.catalog.is_group(&object.type_name) {
             return !changed_inner_secrets(&object.echo, live).is_empty();
         }
         let ignored = IgnoredChanges::of(row.declared_metadata());
@@ -201,7 +201,9 @@ impl Observer {
             return true;
         }
         // A secret in an ordinary property drifts as any value does.
-        let Some(DriftFound::Changed(changes)) = self.drift.changed(row, live, &[]) else { return false };
+        let Some(DriftFound::Changed(changes)) = changed_since_applied(&self.services, row, live, &[]) else {
+            return false;
+        };
         changes.iter().any(|change| {
             let [sent, before, now] = [&object.sent, &object.echo, live]
                 .map(|value| digests_in(&value.at(&change.path).unwrap_or_default()));
@@ -238,7 +240,7 @@ impl Observer {
                 }
             }
             secrets.add_all_suspects(rows, sources);
-            secrets.digests = Some(Recogniser::new(digests, &self.key));
+            secrets.digests = Some(Recogniser::new(digests, &self.services.key));
             for batch in rows.chunks(PARALLEL) {
                 let mut fetches = Vec::new();
                 for row in batch {
@@ -274,9 +276,9 @@ impl Observer {
         {
             found.extend(slots.iter().filter_map(|slot| opened.secrets.remove(slot)));
         }
-        let Some(rules) = self.catalog.get(&object.type_name) else { return found };
+        let Some(rules) = self.services.catalog.get(&object.type_name) else { return found };
         if !matches!(sources, SecretSources::StateAndProviders(..))
-            && self.catalog.is_outside(&object.type_name)
+            && self.services.catalog.is_outside(&object.type_name)
         {
             return found;
         }

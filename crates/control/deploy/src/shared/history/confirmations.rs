@@ -3,14 +3,14 @@
 //! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
 //! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
 
-use formwork_services::services::conventions::StackConventions;
 use formwork_core_model::{ProjectId, RowId, StackId, TARGET_STACK};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::to_replace;
-use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, Record};
+use formwork_services::services::Services;
+use formwork_services::services::conventions::StackConventions;
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The parts of a stack that an apply confirms, or that a saved plan changes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -112,60 +112,52 @@ pub(crate) fn confirm(
     Ok(())
 }
 
-/// Reads the confirmations of stacks.
-pub struct Confirmations {
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) conventions: &'static dyn StackConventions,
+/// The latest confirmations of the stacks that a plan changes, to be saved with it.
+///
+/// # Errors
+/// The store fails.
+pub async fn latest_confirmations(
+    services: &Services,
+    project: &ProjectId,
+    changed: &PartsByStack,
+) -> Result<LatestConfirmations, ControlError> {
+    let mut latest = LatestConfirmations::new();
+    for name in changed.keys() {
+        if let Some(doc) = confirmations_of(services, project, name).await? {
+            latest.insert(name.clone(), doc.latest());
+        }
+    }
+    Ok(latest)
 }
 
-impl Confirmations {
-    /// The latest confirmations of the stacks that a plan changes, to be saved with it.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn latest_confirmations(
-        &self,
-        project: &ProjectId,
-        changed: &PartsByStack,
-    ) -> Result<LatestConfirmations, ControlError> {
-        let mut latest = LatestConfirmations::new();
-        for name in changed.keys() {
-            if let Some(doc) = self.confirmations_of(project, name).await? {
-                latest.insert(name.clone(), doc.latest());
-            }
+/// The reason why a saved plan is outdated, if a part that it changes has been confirmed since it was saved.
+///
+/// # Errors
+/// The store fails.
+pub async fn later_confirmation(
+    services: &Services,
+    project: &ProjectId,
+    changed: &PartsByStack,
+    saved: &LatestConfirmations,
+) -> Result<Option<String>, ControlError> {
+    for (name, parts) in changed {
+        let number = saved.get(name).copied().unwrap_or(0);
+        if confirmations_of(services, project, name).await?.is_some_and(|doc| doc.has_later(parts, number)) {
+            let subject =
+                if name == TARGET_STACK { "targets or policies".to_owned() } else { format!("`{name}`") };
+            return Ok(Some(format!(
+                "A later apply of {subject} had no changes, so its source keeps what this plan would change."
+            )));
         }
-        Ok(latest)
     }
+    Ok(None)
+}
 
-    /// The reason why a saved plan is outdated, if a part that it changes has been confirmed since it was saved.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn later_confirmation(
-        &self,
-        project: &ProjectId,
-        changed: &PartsByStack,
-        saved: &LatestConfirmations,
-    ) -> Result<Option<String>, ControlError> {
-        for (name, parts) in changed {
-            let number = saved.get(name).copied().unwrap_or(0);
-            if self.confirmations_of(project, name).await?.is_some_and(|doc| doc.has_later(parts, number)) {
-                let subject =
-                    if name == TARGET_STACK { "targets or policies".to_owned() } else { format!("`{name}`") };
-                return Ok(Some(format!(
-                    "A later apply of {subject} had no changes, so its source keeps what this plan would change."
-                )));
-            }
-        }
-        Ok(None)
-    }
-
-    async fn confirmations_of(
-        &self,
-        project: &ProjectId,
-        name: &str,
-    ) -> Result<Option<ConfirmationDoc>, ControlError> {
-        let id = record_id(&self.conventions.stack_id(project, name));
-        Ok(ConfirmationDoc::load(&*self.reader, &id).await?.map(|record| record.doc))
-    }
+async fn confirmations_of(
+    services: &Services,
+    project: &ProjectId,
+    name: &str,
+) -> Result<Option<ConfirmationDoc>, ControlError> {
+    let id = record_id(&services.conventions.stack_id(project, name));
+    Ok(ConfirmationDoc::load(&*services.reader, &id).await?.map(|record| record.doc))
 }

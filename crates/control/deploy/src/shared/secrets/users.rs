@@ -2,25 +2,24 @@
 
 use formwork_core_model::{Catalog as _, Object, ProjectId, Row, RowId, StackId, target_stack};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::Reader;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The `sources`, and all rows that were sent their secrets or may have read them back, directly or not. Rows on a reaped target
 /// are skipped.
 pub async fn with_users(
-    reader: &dyn Reader,
-    catalog: &TypeCatalog,
+    services: &Services,
     project: &ProjectId,
     sources: BTreeSet<RowId>,
 ) -> Result<BTreeMap<RowId, Row>, ControlError> {
-    let targets = reader.rows(&target_stack(project)).await?;
+    let targets = services.reader.rows(&target_stack(project)).await?;
     let reaped: BTreeSet<&str> =
         targets.iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str()).collect();
     let mut open = Vec::new();
     for id in &sources {
-        open.extend(reader.row(id).await?);
+        open.extend(services.reader.row(id).await?);
     }
     let mut neighbours: BTreeMap<StackId, Neighbours> = BTreeMap::new();
     let mut found = BTreeMap::new();
@@ -32,18 +31,19 @@ pub async fn with_users(
         let near = match neighbours.entry(source.stack.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => unknown.insert(Neighbours {
-                rows: reader.rows(&source.stack).await?,
-                inbound: reader.inbound(&source.stack).await?,
+                rows: services.reader.rows(&source.stack).await?,
+                inbound: services.reader.inbound(&source.stack).await?,
             }),
         };
         // A target passes no secret on, although all of its resources refer to it.
         if source.current.as_ref().is_some_and(Object::lends_secrets) {
-            let uses =
-                |row: &Row| row.takes_secret_of(&source.id) || may_read_secret_of(row, &source.id, catalog);
+            let uses = |row: &Row| {
+                row.takes_secret_of(&source.id) || may_read_secret_of(row, &source.id, &services.catalog)
+            };
             open.extend(near.rows.iter().filter(|row| uses(row)).cloned());
             for (referrer, referred) in &near.inbound {
                 if *referred == source.id {
-                    open.extend(reader.row(referrer).await?.filter(uses));
+                    open.extend(services.reader.row(referrer).await?.filter(uses));
                 }
             }
         }

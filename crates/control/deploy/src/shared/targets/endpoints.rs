@@ -3,7 +3,6 @@
 use super::adjustment::only_adjusts;
 use super::is_target_named;
 use super::replacement::changed_keys;
-use formwork_services::services::conventions::StackConventions;
 use crate::shared::stand_ins::target_stand_in;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;
@@ -13,6 +12,7 @@ use formwork_core_model::{
 };
 use formwork_engine::Endpoint;
 use formwork_planner::{Move, referred_operand, referred_value};
+use formwork_services::services::conventions::StackConventions;
 
 /// The targets of a request, declared and stored.
 #[derive(Clone, Copy)]

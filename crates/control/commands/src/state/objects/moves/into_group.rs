@@ -3,6 +3,7 @@
 //! `taken` is the plugin's answer that holds the moving objects.
 
 use super::ObjectMove;
+use crate::records::stacks::stack_rows;
 use crate::state::objects::destination::InGroup;
 use crate::state::objects::settled_object;
 use crate::state::objects::steps::{EditedRow, edited_group};
@@ -54,7 +55,7 @@ impl ObjectMove<'_> {
         let cause = format!("`{label}` receives `{}`; nothing changes at the provider", self.source_name());
         let role = self.receives(&to.stack);
         let edited = EditedRow { stack: &to.stack, label: &label, row, outcome: Some(outcome), role, cause };
-        let step = edited.add_to(prepared, &self.state.catalog);
+        let step = edited.add_to(prepared, &self.state.services.catalog);
         step.patch = Patch::Final(patch);
         if row.is_none() {
             step.references = self.target_references(&target);
@@ -86,7 +87,7 @@ impl ObjectMove<'_> {
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         let gone = &self.source.1.id;
-        let all = self.state.stacks.stack_rows(self.context.project).await?;
+        let all = stack_rows(&self.state.services, self.context.project).await?;
         let by_id: BTreeMap<&RowId, &Row> =
             all.iter().flat_map(|(_, rows)| rows).map(|row| (&row.id, row)).collect();
         // Collect the rows that the receiver depends on. A reference from one of them to it would close a cycle.
@@ -116,8 +117,8 @@ impl ObjectMove<'_> {
                     "`{}` refers to `{}`; in the source, take that value from an output of `{label}`",
                     row.label, self.source.1.label
                 );
-                let step =
-                    EditedRow::of(stack, row, EditRole::Follows, cause).add_to(prepared, &self.state.catalog);
+                let step = EditedRow::of(stack, row, EditRole::Follows, cause)
+                    .add_to(prepared, &self.state.services.catalog);
                 step.references.retain(|other| other.existing() != Some(gone));
                 if !awaited.contains(&row.id) && !step.references.contains(receiver) {
                     step.references.push(receiver.clone());

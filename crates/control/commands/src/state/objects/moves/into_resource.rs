@@ -79,7 +79,7 @@ impl ObjectMove<'_> {
             role: self.receives(to.stack),
             cause,
         };
-        edited.add_to(prepared, &self.state.catalog).references = self.target_references(&target);
+        edited.add_to(prepared, &self.state.services.catalog).references = self.target_references(&target);
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use super::{check_answer, find_objects, groups_among, refused, settled_object};
 use crate::formae::State;
 use crate::records::address::{Address, destination};
 use crate::records::stacks::origin::Origin;
-use crate::records::stacks::{NamedStack, RecordChanges, settings};
+use crate::records::stacks::{NamedStack, RecordChanges, settings, stacks_labelled};
 use crate::start::{AppliedForma, show_or_start};
 use crate::state::state_move::MoveResource;
 use crate::state::{ListedRow, find_row};
@@ -80,15 +80,15 @@ impl State {
         listed: &[ListedRow],
         intent: Intent,
     ) -> Result<Option<AppliedForma>, ControlError> {
-        let named = find_objects(&request.source, listed, &self.catalog)?;
+        let named = find_objects(&request.source, listed, &self.services.catalog)?;
         let Some(source) =
             named.as_ref().map(|named| named.group).or_else(|| find_row(&request.source, listed).ok())
         else {
             return Ok(None);
         };
-        let targets = self.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.reader.rows(&target_stack(project)).await?;
         let (text, named_target) = split_target(&request.destination, &targets);
-        let groups = groups_among(listed, &self.catalog);
+        let groups = groups_among(listed, &self.services.catalog);
         let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
         let names = KnownNames { groups: &groups, stacks: &stacks, own_stack: &source.0 };
         let subject = format!("Cannot move `{}`", request.source);
@@ -125,7 +125,7 @@ impl State {
         // Check the stacks that the plan touches, and update their records.
         let labels: BTreeSet<String> =
             prepared.plan.stacks.iter().map(|stack| stack.key.name.to_string()).collect();
-        let known = self.stacks.stacks_labelled(project, &labels).await?;
+        let known = stacks_labelled(&self.services, project, &labels).await?;
         for stack in known.iter().filter(|stack| stack.record.is_none()) {
             self.check_no_formation(clearance, project, &format!("{}/", stack.label)).await?;
         }
@@ -155,13 +155,14 @@ impl State {
         names: &KnownNames<'_, '_>,
         subject: &str,
     ) -> Result<bool, ControlError> {
-        let kind = self.catalog.kind_of(&row.type_name);
+        let kind = self.services.catalog.kind_of(&row.type_name);
         let is_group = kind == ResourceKind::Group;
         if !is_group && text.contains(&format!("/{}/", row.type_name)) {
             return Ok(false);
         }
         let Some(to) = names.in_group(text)? else { return Ok(false) };
-        if kind == ResourceKind::ProviderPlanned && self.catalog.abilities_of(&row.type_name).imports {
+        if kind == ResourceKind::ProviderPlanned && self.services.catalog.abilities_of(&row.type_name).imports
+        {
             return Ok(true);
         }
         if to.is_ambiguous || is_group && to.row.is_none() {
@@ -286,7 +287,7 @@ impl ObjectMove<'_> {
     /// Builds the plan of the move: a rename within one group, or else a departure and an arrival.
     async fn plan(&self, to: &Destination<'_>, taken: &EditAnswer) -> Result<PreparedPlan, ControlError> {
         let project = self.context.project;
-        let mut rows = self.state.reader.rows(&stack_id(project, to.stack())).await?;
+        let mut rows = self.state.services.reader.rows(&stack_id(project, to.stack())).await?;
         rows.extend_from_slice(self.context.targets);
         let plan = Plan {
             format: PLAN_FORMAT,
@@ -334,7 +335,7 @@ impl ObjectMove<'_> {
         let patch = answer.edited.moved.iter().flat_map(|(new, old)| {
             ObjectChange { moved_from: Some(old), ..ObjectChange::new(new, InnerAction::Move) }.to_patch()
         });
-        edited.add_to(prepared, &self.state.catalog).patch = Patch::Final(patch.collect());
+        edited.add_to(prepared, &self.state.services.catalog).patch = Patch::Final(patch.collect());
         Ok(())
     }
 
@@ -362,14 +363,14 @@ impl ObjectMove<'_> {
                     "an object that it has replaced still has to be deleted. Apply its forma first",
                 ));
             }
-            EditedRow::of(stack, row, EditRole::Leaves, cause).add_to(prepared, &self.state.catalog);
+            EditedRow::of(stack, row, EditRole::Leaves, cause).add_to(prepared, &self.state.services.catalog);
             return Ok(());
         }
         let outcome = Some(edited_group(self.object, taken, None)?);
         let edited = EditedRow { outcome, ..EditedRow::of(stack, row, EditRole::Gives, cause) };
         let removed = taken.edited.removed.iter();
         let patch = removed.flat_map(|address| ObjectChange::new(address, InnerAction::Move).to_patch());
-        edited.add_to(prepared, &self.state.catalog).patch = Patch::Final(patch.collect());
+        edited.add_to(prepared, &self.state.services.catalog).patch = Patch::Final(patch.collect());
         Ok(())
     }
 

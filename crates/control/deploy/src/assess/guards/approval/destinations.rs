@@ -99,7 +99,7 @@ impl<'a> Destinations<'a> {
 
     /// Whether a step gives its target another configuration than the stored one.
     pub(super) fn reconfigures(&self, step: &Step) -> bool {
-        let hints = self.context.assessor.catalog.hints();
+        let hints = self.context.assessor.services.catalog.hints();
         let row = self.stored(&step.stack, step.label.as_str()).filter(|row| row.stack == step.stack);
         let before = row.and_then(|row| row.current.as_ref()).map(|object| Config::stored(&object.sent));
         let after = step.after.as_ref().map(Config::planned);
@@ -124,7 +124,7 @@ impl<'a> Destinations<'a> {
     ) -> Result<(Place, Option<Endpoint>), ControlError> {
         let GuardContext { plan, prepared, clearance, assessor, .. } = *self.context;
         let Some(after) = &step.after else { return Ok((Place::default(), None)) };
-        let place = Place::of(&Config::planned(after), assessor.catalog.hints());
+        let place = Place::of(&Config::planned(after), assessor.services.catalog.hints());
         if !self.needs_scopes() || !clearance.may_connect() {
             return Ok((place, None));
         }
@@ -165,7 +165,7 @@ impl<'a> Destinations<'a> {
                     reference: bound.reference.clone(),
                     row: bound.row.existing().ok_or(())?.clone(),
                     // Nothing compares this configuration, so the digest has no meaning.
-                    digest: digest_of(&self.context.assessor.key, &Json::Null),
+                    digest: digest_of(&self.context.assessor.services.key, &Json::Null),
                 }),
                 _ => return Err(()),
             };

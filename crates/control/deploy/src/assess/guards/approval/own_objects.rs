@@ -78,7 +78,7 @@ impl<'a> OwnObjects<'a> {
             let name = row.current.as_ref().map(|object| naming_paths(assessor, object));
             names.resize(objects.len(), name.unwrap_or_default());
         }
-        let roots = Roots::of(place, assessor.catalog.hints());
+        let roots = Roots::of(place, assessor.services.catalog.hints());
         Self { assessor, place, roots, objects, names }
     }
 
@@ -179,7 +179,7 @@ impl<'a> OwnObjects<'a> {
                 return Some((object, SAME));
             }
             let property = |name: &str| object.properties.at(&dotted(name)).cloned();
-            let parent_of = |name: &TypeName| self.assessor.catalog.get(name)?.parent().cloned();
+            let parent_of = |name: &TypeName| self.assessor.services.catalog.get(name)?.parent().cloned();
             for container in containers(&object.type_name, property, parent_of) {
                 if self.may_have(&container, &own_containers) {
                     let is_open = container.identity.iter().any(|(_, value)| *value == UNKNOWN);
@@ -245,7 +245,7 @@ impl<'a> OwnObjects<'a> {
                 own.properties.mention(None, region) && !object.properties.mention(None, region)
             };
             (has_id || has_name)
-                && !self.assessor.registry.is_group(&own.type_name)
+                && !self.assessor.services.registry.is_group(&own.type_name)
                 && !region.is_some_and(is_elsewhere)
         })
     }
@@ -270,7 +270,7 @@ impl<'a> OwnObjects<'a> {
 /// The properties that name an object. If its type declares none, they are the ones in its id, provided that one of them
 /// ends it. Otherwise the provider chose the id, and they only name a parent or a region.
 fn naming_paths(assessor: &Assessor, object: &Object) -> Vec<Path> {
-    let rules = assessor.catalog.get(&object.type_name);
+    let rules = assessor.services.catalog.get(&object.type_name);
     if let Some(name) = rules.and_then(|rules| ObjectName::of(&*rules, object)) {
         return name.paths;
     }
@@ -296,9 +296,10 @@ async fn identify(
 ) -> Option<Vec<ObjectIdentity>> {
     let mut by_group_type: BTreeMap<TypeName, Vec<usize>> = BTreeMap::new();
     for (index, object) in objects.iter().enumerate() {
-        if assessor.registry.is_group(&object.type_name) {
+        if assessor.services.registry.is_group(&object.type_name) {
             by_group_type.entry(object.type_name.clone()).or_default().push(index);
         } else if assessor
+            .services
             .catalog
             .get(&object.type_name)
             .is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
@@ -309,7 +310,7 @@ async fn identify(
     let actor = ActorId::from(ACTOR);
     let mut all = Vec::new();
     for (type_name, indices) in by_group_type {
-        let Some(plugin) = assessor.registry.plugin(&type_name) else { continue };
+        let Some(plugin) = assessor.services.registry.plugin(&type_name) else { continue };
         let mut resources = Vec::new();
         for index in &indices {
             let object = &objects[*index];

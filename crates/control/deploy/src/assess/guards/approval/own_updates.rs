@@ -139,7 +139,7 @@ async fn use_by_guardian(
 ) -> Result<Option<String>, ControlError> {
     let GuardedChange { guarded, located, .. } = *change;
     let Some(stack) = &guarded.stack else { return Ok(None) };
-    let rows = context.assessor.reader.rows(stack).await?;
+    let rows = context.assessor.services.reader.rows(stack).await?;
     let labels: BTreeSet<&str> = rows.iter().filter_map(|row| Some(row.target()?.as_str())).collect();
     let targets =
         inventory.targets.iter().filter(|row| labels.iter().any(|label| is_target_named(row, label)));
@@ -152,7 +152,7 @@ async fn use_by_guardian(
             return Ok(Some(format!("`{}`", update.step.label)));
         }
     }
-    let their_roots = Roots::of(&guarded.target.place, context.assessor.catalog.hints());
+    let their_roots = Roots::of(&guarded.target.place, context.assessor.services.catalog.hints());
     let is_on_route = located.objects.iter().any(|object| {
         located
             .roots
@@ -176,7 +176,7 @@ fn texts_of(context: &GuardContext<'_>, rows: &[&Row]) -> BTreeSet<String> {
     for row in rows {
         let Some(object) = &row.current else { continue };
         let mut properties = vec![&object.sent];
-        if assessor.catalog.is_group(&object.type_name) || assessor.locator.is_data_source(row) {
+        if assessor.services.catalog.is_group(&object.type_name) || assessor.locator.is_data_source(row) {
             properties.push(&object.echo);
         }
         for value in properties {
@@ -234,7 +234,7 @@ async fn has_objects_in(
             continue;
         }
         let place = guarded.target.place.clone();
-        let roots = Roots::of(&place, assessor.catalog.hints());
+        let roots = Roots::of(&place, assessor.services.catalog.hints());
         let is_of_project = guarded.target.label.is_some();
         let destination = Destination { place, is_of_project, is_new: false, is_unverified: false };
         let contents =

@@ -230,7 +230,7 @@ async fn locate_targets<'a>(
             continue;
         }
         if let Some(destination) = destinations.of(target).await? {
-            let roots = Roots::of(&destination.place, context.assessor.catalog.hints());
+            let roots = Roots::of(&destination.place, context.assessor.services.catalog.hints());
             located_targets.push(LocatedTarget {
                 target,
                 objects,
@@ -254,7 +254,7 @@ pub(super) fn guarded_changes<'a>(
     inventory: &'a PlaceInventory,
     located_targets: &'a [LocatedTarget<'a>],
 ) -> Vec<GuardedChange<'a>> {
-    let catalog = &*assessor.catalog;
+    let catalog = &*assessor.services.catalog;
     let guarded_roots: Vec<Roots<'_>> =
         inventory.places.iter().map(|guarded| Roots::of(&guarded.target.place, catalog.hints())).collect();
     let mut changes = Vec::new();
@@ -315,9 +315,9 @@ fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, located_targets: &[L
 
 /// Whether a type is that of directories: the parent of other types under a root.
 pub(super) fn is_directory(assessor: &Assessor, root: &Root<'_>, type_name: &TypeName) -> bool {
-    let names = assessor.catalog.names();
+    let names = assessor.services.catalog.names();
     let mut types =
-        names.iter().filter(|name| root.holds(name)).filter_map(|name| assessor.catalog.get(name));
+        names.iter().filter(|name| root.holds(name)).filter_map(|name| assessor.services.catalog.get(name));
     types.any(|rules| rules.parent().is_some_and(|parent| parent.type_name == *type_name))
 }
 

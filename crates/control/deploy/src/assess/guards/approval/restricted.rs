@@ -19,16 +19,16 @@ impl Assessor {
         project: &ProjectId,
         guardian: &str,
     ) -> Result<BTreeSet<String>, ControlError> {
-        let required = Requirements::load(&*self.reader, project).await?;
+        let required = Requirements::load(&*self.services.reader, project).await?;
         let mut inventory = self.approvals.place_inventory(project, &required).await?;
         inventory.places.retain(|guarded| guarded.guardian == guardian);
         let shared = self.approvals.shared_targets(project, &inventory, &required, Sharers::First).await?;
         let mut restricted = BTreeSet::new();
-        for (stack, name) in &self.conventions.stack_names(&*self.reader, project).await? {
+        for (stack, name) in &self.services.conventions.stack_names(&*self.services.reader, project).await? {
             if name == guardian {
                 continue;
             }
-            let rows = self.reader.rows(stack).await?;
+            let rows = self.services.reader.rows(stack).await?;
             let mut touched = TouchedObjects::default();
             for row in &rows {
                 if !self.locator.is_data_source(row) {
@@ -40,7 +40,7 @@ impl Assessor {
                 let stored =
                     self.approvals.stack_target(target.label.as_str(), &rows, &inventory.targets).await?;
                 let Some(stored) = stored else { continue };
-                let roots = Roots::of(&stored.place, self.catalog.hints());
+                let roots = Roots::of(&stored.place, self.services.catalog.hints());
                 let destination = Destination {
                     is_of_project: stored.label.is_some(),
                     place: stored.place,

@@ -86,7 +86,7 @@ impl TouchedObjects {
         }
         let mut touched = Self::default();
         for step in context.plan.steps.iter().filter(|step| changes_state(step)) {
-            if locator.catalog.kind_of(&step.type_name).only_passes_values() {
+            if locator.services.catalog.kind_of(&step.type_name).only_passes_values() {
                 continue;
             }
             // A move also touches the place that its row leaves.
@@ -120,7 +120,7 @@ impl TouchedObjects {
                         properties: Properties::planned(context.plan, step).with_declared_names(
                             step,
                             &writes,
-                            &*locator.catalog,
+                            &*locator.services.catalog,
                         ),
                     },
                 );
@@ -202,7 +202,7 @@ fn planned_id(locator: &Locator, step: &Step) -> ObjectId {
 
 /// The property that holds the native ids of a type, if callers choose them.
 fn id_property(locator: &Locator, type_name: &TypeName) -> Option<Path> {
-    let rules = locator.catalog.get(type_name)?;
+    let rules = locator.services.catalog.get(type_name)?;
     let LookupRule::ByNativeId(property) = &rules.capabilities().lookup else { return None };
     Some(property.clone())
 }

@@ -49,7 +49,7 @@ impl Assessor {
         let plan = &*prepared.plan;
         let Some(&first) = site.deletions.first() else { return facts };
         // Without its plugin or its target, the delete is not sent either.
-        let Some(plugin) = self.registry.plugin(&first.object.type_name) else { return facts };
+        let Some(plugin) = self.services.registry.plugin(&first.object.type_name) else { return facts };
         let Some(target) = target_of(first, &prepared.rows) else { return facts };
 
         let (objects, sent_residents) = request(plan, site);

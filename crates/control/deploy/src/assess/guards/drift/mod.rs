@@ -20,7 +20,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let Some(consent) = &context.prepared.overwrite_consent else { return Ok(()) };
     let overwrites = context.overwrites().await?;
-    let causes = process_state::warnings(&context.assessor.catalog, context.prepared, &overwrites);
+    let causes = process_state::warnings(&context.assessor.services.catalog, context.prepared, &overwrites);
     if !overwrites.is_empty() && !context.options.force {
         let left: Vec<Overwrite> =
             overwrites.iter().filter_map(|overwrite| unforced_part(consent, overwrite)).collect();
@@ -87,7 +87,7 @@ async fn check_no_concurrent_operation(context: &GuardContext<'_>) -> Result<(),
     let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
     assessor.locks.ensure_unlocked(clearance, plan, &prepared.rows).await?;
     for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-        let rows = assessor.reader.rows(&stack.id).await?;
+        let rows = assessor.services.reader.rows(&stack.id).await?;
         if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
             return Err(outdated("A stack"));
         }

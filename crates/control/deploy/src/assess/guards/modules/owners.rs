@@ -79,25 +79,30 @@ impl Assessor {
     /// Whether a resource of a type that is no group may have an object that a group has too.
     fn may_have_object_of_group(&self, type_name: &TypeName) -> bool {
         // The abilities of a broken or missing plugin are unknown.
-        let rules = self.catalog.get(type_name);
+        let rules = self.services.catalog.get(type_name);
         rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
     }
 
     /// The stacks and formations that have a group, or a resource to compare with one; `None` if neither the project nor
     /// the plan has a group.
     async fn stacks_to_compare(&self, plan: &Plan) -> Result<Option<BTreeSet<StackId>>, ControlError> {
+        let reader = &self.services.reader;
         let (groups, mut others): (Vec<_>, Vec<_>) =
-            self.reader.used_types().await?.into_iter().partition(|name| self.registry.is_group(name));
-        let mut uses = self.reader.target_uses(&plan.project, UseFilter::Types(groups)).await?;
-        if uses.is_empty() && !plan.steps.iter().any(|step| self.registry.is_group(&step.type_name)) {
+            reader.used_types().await?.into_iter().partition(|name| self.services.registry.is_group(name));
+        let mut uses = reader.target_uses(&plan.project, UseFilter::Types(groups)).await?;
+        if uses.is_empty() && !plan.steps.iter().any(|step| self.services.registry.is_group(&step.type_name))
+        {
             return Ok(None);
         }
         others.retain(|name| self.may_have_object_of_group(name));
-        uses.extend(self.reader.target_uses(&plan.project, UseFilter::Types(others)).await?);
+        uses.extend(reader.target_uses(&plan.project, UseFilter::Types(others)).await?);
         let mut stacks: BTreeSet<StackId> = uses.into_iter().map(|used| used.stack).collect();
         // The index also has the rows that a deleted formation has left.
-        let formations = self.conventions.formation_names(&*self.reader, &plan.project).await?;
-        stacks.retain(|stack| self.conventions.shares_targets(stack) || formations.contains_key(stack));
+        let formations =
+            self.services.conventions.formation_names(&*self.services.reader, &plan.project).await?;
+        stacks.retain(|stack| {
+            self.services.conventions.shares_targets(stack) || formations.contains_key(stack)
+        });
         Ok(Some(stacks))
     }
 
@@ -108,6 +113,7 @@ impl Assessor {
         clearance: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
+        let registry = &self.services.registry;
         let plan = &*prepared.plan;
         let project = &plan.project;
         let deletes = deletes(plan);
@@ -119,13 +125,13 @@ impl Assessor {
         let stored_types = rows.iter().filter_map(|row| Some(&row.current.as_ref()?.type_name));
         let mut group_types: BTreeSet<&TypeName> =
             stored_types.chain(plan.steps.iter().map(|step| &step.type_name)).collect();
-        group_types.retain(|type_name| self.registry.is_group(type_name));
-        let plugins = plugins_of(&self.registry, &group_types);
+        group_types.retain(|type_name| registry.is_group(type_name));
+        let plugins = plugins_of(&self.services.registry, &group_types);
         if plugins.is_empty() {
             return Ok(Vec::new());
         }
 
-        let shared_targets = self.reader.rows(&target_stack(project)).await?;
+        let shared_targets = self.services.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
         let stack_names = self.names_in(plan, &rows).await?;
         let hidden = clearance.hidden_among(&stack_names);
@@ -138,7 +144,7 @@ impl Assessor {
             // Of the other resources, the plugin gets only those that may have an object of one of its groups.
             let is_comparable = |type_name: &TypeName| {
                 if group_types.contains(type_name) {
-                    return self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
+                    return registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
                 }
                 self.may_have_object_of_group(type_name)
             };
@@ -213,7 +219,7 @@ impl Assessor {
         scopes: &mut Scopes<'_>,
     ) -> Result<bool, ControlError> {
         let Conflict { affected, other, .. } = *conflict;
-        let hints = self.catalog.hints();
+        let hints = self.services.catalog.hints();
         let type_name = format!("{}_{}", affected.identity.provider, affected.identity.kind);
         let sides = [affected, other].map(|object| (location(&plan.project, object), None));
         let stored = scopes.compare(sides, &type_name.as_str().into(), false).await?;

@@ -1,49 +1,48 @@
 //! Masks, in the plan of a past operation, the values that have become secret since.
 
-use super::{LaterSecrets, Moment, Scan, SecretHistory};
+use super::{LaterSecrets, Moment, Scan, with_paths_of};
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, OperationRecord, Patch, Path, Plan, Planned, PlannedLeaf,
     RefPath, RowId, Step, Stored, StoredLeaf,
 };
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-impl SecretHistory {
-    /// Conceals the later secrets in an operation's plan, and returns them. The plan is then fit to be shown, not to be
-    /// run.
-    pub async fn conceal_plan(
-        &self,
-        scan: &mut Scan,
-        record: &OperationRecord,
-        plan: &mut Arc<Plan>,
-    ) -> Result<LaterSecrets, ControlError> {
-        // A value may come from a secret of another stack, so find the stacks that the plan refers to.
-        let own: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
-        let referred = plan.steps.iter().flat_map(|step| &step.references).filter_map(|row| row.existing());
-        let foreign: BTreeSet<&RowId> = referred.filter(|row| !own.contains(row)).collect();
-        let mut other = BTreeSet::new();
-        for row in foreign {
-            other.extend(self.reader.row(row).await?.map(|row| row.stack));
-        }
-        let mut secrets = self.with_paths_of(scan, &record.stacks, &other, Moment::of(record)).await?;
-        if secrets.is_empty() {
-            return Ok(secrets);
-        }
-        // Learn the plaintexts from all steps first, so that a copy in any other step is masked too.
-        let places: Vec<Vec<Path>> = plan.steps.iter().map(|step| secrets.of_step(step)).collect();
-        for (step, places) in plan.steps.iter().zip(&places) {
-            let before = step.before.as_ref().map(Stored::masked);
-            for value in before.into_iter().chain(step.after.as_ref().map(Planned::masked)) {
-                secrets.learn(&value, &Path::root(), places);
-            }
-        }
-        for (step, places) in Arc::make_mut(plan).steps.iter_mut().zip(&places) {
-            secrets.conceal_step(step, places);
-        }
-        Ok(secrets)
+/// Conceals the later secrets in an operation's plan, and returns them. The plan is then fit to be shown, not to be
+/// run.
+pub async fn conceal_plan(
+    services: &Services,
+    scan: &mut Scan,
+    record: &OperationRecord,
+    plan: &mut Arc<Plan>,
+) -> Result<LaterSecrets, ControlError> {
+    // A value may come from a secret of another stack, so find the stacks that the plan refers to.
+    let own: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
+    let referred = plan.steps.iter().flat_map(|step| &step.references).filter_map(|row| row.existing());
+    let foreign: BTreeSet<&RowId> = referred.filter(|row| !own.contains(row)).collect();
+    let mut other = BTreeSet::new();
+    for row in foreign {
+        other.extend(services.reader.row(row).await?.map(|row| row.stack));
     }
+    let mut secrets = with_paths_of(services, scan, &record.stacks, &other, Moment::of(record)).await?;
+    if secrets.is_empty() {
+        return Ok(secrets);
+    }
+    // Learn the plaintexts from all steps first, so that a copy in any other step is masked too.
+    let places: Vec<Vec<Path>> = plan.steps.iter().map(|step| secrets.of_step(step)).collect();
+    for (step, places) in plan.steps.iter().zip(&places) {
+        let before = step.before.as_ref().map(Stored::masked);
+        for value in before.into_iter().chain(step.after.as_ref().map(Planned::masked)) {
+            secrets.learn(&value, &Path::root(), places);
+        }
+    }
+    for (step, places) in Arc::make_mut(plan).steps.iter_mut().zip(&places) {
+        secrets.conceal_step(step, places);
+    }
+    Ok(secrets)
 }
 
 impl LaterSecrets {
