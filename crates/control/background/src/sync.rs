@@ -29,8 +29,9 @@ use formwork_store_core::{ObservationWrite, Store};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// How many stacks, and how many targets per stack, are read concurrently.
@@ -400,7 +401,7 @@ impl Syncer {
                 && report.checked == 0
                 && let Some(first) = seen.unseen.first()
             {
-                let mut outages = sync.outages.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut outages = sync.outages.lock();
                 outages.insert(group.key.clone(), first.reason.clone());
             }
             report.add(seen);
@@ -498,7 +499,7 @@ impl Syncer {
 impl SyncContext<'_> {
     /// The reason why no read has succeeded in a group, if that is so.
     fn outage(&self, key: &GroupKey) -> Option<String> {
-        self.outages.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+        self.outages.lock().get(key).cloned()
     }
 }
 

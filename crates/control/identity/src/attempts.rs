@@ -5,8 +5,8 @@
 
 use crate::IdentityError;
 use formwork_model::{InstanceKey, Timestamp};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 /// How long a failure counts.
 const WINDOW_MILLIS: i64 = 15 * 60 * 1_000;
@@ -77,7 +77,7 @@ impl Attempts {
 
     fn locked<T>(&self, change: impl FnOnce(&mut Limiter) -> T) -> T {
         // Counters are valid after every single change.
-        change(&mut self.limiter.lock().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.limiter.lock())
     }
 }
 

@@ -7,8 +7,9 @@ use formwork_deploy::assess::comparison::updated_addresses;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::some_names;
 use formwork_store_core::{HistoryKey, Reader};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The operations of a stack are read in pages of this size, since most reviews have few later ones.
 const PAGE: usize = 10;
@@ -52,7 +53,7 @@ struct KnownChanges(Mutex<BTreeMap<OperationId, Arc<ChangedCalls>>>);
 
 impl KnownChanges {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<OperationId, Arc<ChangedCalls>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn get(&self, operation: &OperationId) -> Option<Arc<ChangedCalls>> {

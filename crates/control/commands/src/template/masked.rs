@@ -2,8 +2,9 @@
 //! needs many.
 
 use formwork_core_model::{Json, StackId};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The maximum total size of the cached templates, measured as they are stored.
 const MAX_BYTES: usize = 32 << 20;
@@ -43,7 +44,7 @@ struct Entry {
 impl MaskedTemplates {
     /// The masked template of a version of a formation's record.
     pub(crate) fn get(&self, id: &StackId, version: u64) -> Option<Arc<MaskedTemplate>> {
-        let remembered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let remembered = self.0.lock();
         let entry = remembered.by_formation.get(id).filter(|entry| entry.version == version);
         entry.map(|entry| Arc::clone(&entry.readable))
     }
@@ -54,7 +55,7 @@ impl MaskedTemplates {
         if bytes > MAX_BYTES {
             return;
         }
-        let mut remembered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut remembered = self.0.lock();
         remembered.forget(id);
         remembered.bytes += bytes;
         remembered.order.push_back((id.clone(), version));
@@ -109,7 +110,7 @@ mod tests {
         for version in 0..3 * MAX_ENTRIES as u64 {
             masked.put(&id(7), version, &template("small"), 1);
         }
-        let remembered = masked.0.lock().unwrap();
+        let remembered = masked.0.lock();
         assert!(remembered.order.len() <= MAX_ENTRIES);
         assert_eq!((remembered.by_formation.len(), remembered.bytes), (1, 1));
     }

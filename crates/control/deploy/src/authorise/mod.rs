@@ -43,9 +43,10 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, Store};
+use parking_lot::{Mutex, MutexGuard};
 use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use targets::TargetUsage;
 
 /// The most missing permissions that one refusal lists and audits, and the most references in one audit entry.
@@ -439,7 +440,7 @@ impl Clearance {
 
     /// Locks the effects that are authorised so far.
     fn covered(&self) -> MutexGuard<'_, CoveredEffects> {
-        self.covered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.covered.lock()
     }
 }
 

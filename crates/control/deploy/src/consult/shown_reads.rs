@@ -11,8 +11,8 @@ use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, Times
 use formwork_engine::FreshPrivate;
 use formwork_planner::{GroupReads, Opinion, Question, QuestionKey, data_id};
 use formwork_plugin::Private;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// How long the values are kept, in milliseconds. Tokens often last 15 minutes.
 const KEPT_MILLIS: u64 = 600_000;
@@ -114,7 +114,7 @@ impl Consultant {
 
     /// Locks the kept reads, and drops those that have expired.
     fn recent_reads(&self) -> MutexGuard<'_, VecDeque<ReadsOfPlan>> {
-        let mut recent = self.shown_reads.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.shown_reads.0.lock();
         let now = self.services.clock.now();
         recent.retain_mut(|shown| {
             if now >= shown.at.plus(KEPT_MILLIS) {

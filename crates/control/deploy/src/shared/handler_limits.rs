@@ -7,8 +7,9 @@
 use formwork_core_model::{ActorId, ErrorCode};
 use formwork_engine::Requester;
 use formwork_services::error::ControlError;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// The maximum number of concurrent calls, in total and per caller.
@@ -58,7 +59,7 @@ impl HandlerLimits {
     /// # Errors
     /// `RATE_LIMITED` if the caller has too many requests.
     pub(crate) fn enter(self: &Arc<Self>, who: &ActorId) -> Result<RequestSlot, ControlError> {
-        let mut callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut callers = self.callers.lock();
         let caller = callers.entry(who.clone()).or_insert_with(|| Caller {
             share: Quota::new(MAX_CALLS_PER_CALLER, MAX_READ_BATCHES_PER_CALLER),
             requests: 0,
@@ -106,7 +107,7 @@ impl RequestSlot {
 
 impl Drop for RequestSlot {
     fn drop(&mut self) {
-        let mut callers = self.handler_limits.callers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut callers = self.handler_limits.callers.lock();
         let Some(caller) = callers.get_mut(&self.who) else { return };
         caller.requests -= 1;
         if caller.requests == 0 {
@@ -158,7 +159,7 @@ mod tests {
         assert_eq!(handler_limits.enter(&who).expect_err("too many").code, ErrorCode::RateLimited);
         assert!(handler_limits.enter(&"bob".into()).is_ok(), "somebody else");
         drop(slots);
-        assert!(handler_limits.callers.lock().expect("no panic").is_empty());
+        assert!(handler_limits.callers.lock().is_empty());
         assert!(handler_limits.enter(&who).is_ok());
     }
 }

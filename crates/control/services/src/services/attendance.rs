@@ -3,8 +3,9 @@
 //! Only one task can attend each apply.
 
 use formwork_core_model::{OperationId, OwnerId};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The applies that a task of this process attends.
 pub struct Attendance {
@@ -39,7 +40,7 @@ impl Attendance {
     }
 
     fn applies(&self) -> MutexGuard<'_, BTreeSet<OperationId>> {
-        self.applies.lock().unwrap_or_else(PoisonError::into_inner)
+        self.applies.lock()
     }
 }
 

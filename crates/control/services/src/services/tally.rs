@@ -1,6 +1,6 @@
 //! Counts that this process keeps for its metrics.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The results of this process's syncs since it started, as counts of objects.
@@ -35,7 +35,7 @@ pub struct Tally {
 
 impl Tally {
     pub fn add_checks(&self, found: DriftChecks) {
-        let mut all = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.checks.lock();
         all.unchanged += found.unchanged;
         all.changed += found.changed;
         all.gone += found.gone;
@@ -43,6 +43,6 @@ impl Tally {
     }
 
     pub fn checks(&self) -> DriftChecks {
-        *self.checks.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.checks.lock()
     }
 }

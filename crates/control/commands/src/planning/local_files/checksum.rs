@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_plugin::HostPaths;
 use md5::Md5;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -13,7 +14,6 @@ use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 /// The most bytes that are read for one checksum.
@@ -40,7 +40,7 @@ impl Checksums {
 
     /// The SHA-256 of a file, or of the names and files in a directory. `None` if it is missing, private, unreadable or too large.
     pub(super) fn sha256(&self, root: &Path) -> Option<Vec<u8>> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         known.entry(root.to_owned()).or_insert_with(|| self.read::<Sha256>(root)).clone()
     }
 
