@@ -10,7 +10,6 @@
 mod ast;
 mod budget;
 mod compile;
-mod error;
 mod exec;
 mod fold;
 mod parse;
@@ -20,7 +19,7 @@ mod set;
 mod unicode;
 
 pub use budget::{Budget, LimitError};
-pub use error::SyntaxError;
 pub use fold::upper as to_upper_case;
+pub use parse::SyntaxError;
 pub use regex::{Match, Matches, Regex};
 pub use replacement::ReplacementError;

@@ -1,10 +1,10 @@
 //! The crate's public interface: compiled patterns, their matches, and the iterator over matches.
 
+use crate::parse::SyntaxError;
 use std::sync::Arc;
 
 use crate::budget::{Budget, LimitError};
 use crate::compile::{self, Program};
-use crate::error::SyntaxError;
 use crate::exec::{Groups, Machine, Until};
 use crate::parse;
 

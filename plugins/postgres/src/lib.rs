@@ -30,7 +30,6 @@ mod tls;
 mod type_names;
 mod undeclarable;
 mod unsupported;
-mod validate;
 
 pub use package::{ABOUT, FILES, serve};
 pub use plugin::{NAMESPACE, PostgresPlugin};

@@ -3,7 +3,7 @@
 
 use crate::call::Call;
 use crate::contents::contents;
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::id::Id;
 use crate::kinds::{KINDS, Kind, kind};
 use crate::listing::{self, Page};
@@ -14,7 +14,6 @@ use crate::session::EffectTracker;
 use crate::target::Target;
 use crate::undeclarable;
 use crate::unsupported;
-use crate::validate::wrong_value;
 use async_trait::async_trait;
 use formwork_model::{ErrorCode, Json, Secret, TypeCapabilities};
 use formwork_plugin::{
@@ -355,5 +354,19 @@ impl ResourcePlugin for PostgresPlugin {
             Err(CallError::Unknown(error)) => Err(error),
             Ok(page) => Ok(page),
         }
+    }
+}
+
+/// The first value of a declaration that has the wrong type.
+///
+/// Values that are not known yet are left out of `declared`, so rules about missing values cannot be judged here.
+///
+/// Pkl checks the types for a forma, but not for a template.
+fn wrong_value(kind: &dyn Kind, declared: &Json) -> Option<PropertyProblem> {
+    match kind.check(declared) {
+        Err(Failure::Refused { message, cause: Some(Cause::WrongValue(path)), .. }) => {
+            Some(PropertyProblem { path, message })
+        }
+        _ => None,
     }
 }

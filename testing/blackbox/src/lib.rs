@@ -14,7 +14,6 @@
 //! user, and from the provider's own log.
 
 mod declared;
-mod dice;
 mod effects;
 mod fleet;
 mod forma;

@@ -12,7 +12,6 @@
 //! **Architecture invariant:** what must come of a forma is never worked out from the program under test, but from
 //! another run of it that must come to the same.
 
-mod clock;
 mod declared;
 mod drift;
 mod effects;

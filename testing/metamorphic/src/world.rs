@@ -1,6 +1,5 @@
 //! One world: a store, a cloud, and the program that lives, dies and lives again between them.
 
-use crate::clock::RunClock;
 use crate::declared::Declaration;
 use crate::pkl::{Shuffle, Site, text};
 use crate::stage::Stage;
@@ -10,7 +9,7 @@ use formwork_control::{
 };
 use formwork_core_model::{
     Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, PluginHints, ProjectId, Row,
-    TARGET_STACK,
+    TARGET_STACK, Timestamp,
 };
 use formwork_engine::EngineOptions;
 use formwork_forma::Forma;
@@ -20,10 +19,11 @@ use formwork_plugin_fake_cloud::{Cloud, FakeCloudProcess, Line, NAMESPACE, Rule,
 use formwork_store_core::{MemOptions, MemStore, Store};
 use std::fmt;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
+use tokio::time::Instant;
 
 /// What is in every secret of a run.
 pub(crate) const CANARY: &str = "canary";
@@ -309,5 +309,33 @@ fn directory() -> std::io::Result<TempDir> {
     match builder.tempdir_in(Path::new("/dev/shm")) {
         Ok(directory) => Ok(directory),
         Err(_) => builder.tempdir(),
+    }
+}
+
+/// How far it is ahead of the cloud's own clock, in milliseconds: a run takes less, so no call is ever past its deadline
+/// there because computing it took long.
+const AHEAD: i64 = 365 * 24 * 3_600_000;
+
+#[derive(Debug)]
+pub(crate) struct RunClock(Mutex<(Timestamp, Instant)>);
+
+impl RunClock {
+    /// Made within a runtime.
+    pub(crate) fn new() -> Self {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = i64::try_from(since.as_millis()).unwrap_or(i64::MAX / 2);
+        Self(Mutex::new((Timestamp(now + AHEAD), Instant::now())))
+    }
+
+    /// Goes on with the time of another runtime, in which this is called; `was` is what it showed last.
+    pub(crate) fn go_on(&self, was: Timestamp) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (was, Instant::now());
+    }
+}
+
+impl Clock for RunClock {
+    fn now(&self) -> Timestamp {
+        let (since, began) = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        since.plus(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 }

@@ -8,11 +8,9 @@ mod message;
 mod ports;
 mod router;
 mod server;
-mod tls;
 
 pub use connection::Connection;
 pub use message::{Request, Response};
 pub use ports::{ClosedPort, free_port};
 pub use router::RouterServer;
-pub use server::Server;
-pub use tls::Certificate;
+pub use server::{Certificate, Server};

@@ -5,6 +5,7 @@ use formwork_core_model::{
     ClientToken, Event, Failure, IntentKind, JournalEntry, Json, Label, Lookup, NativeId, OperationStatus,
     Path, Row, RowId, Schema, SlotId, StackId, StepId, Stored, TargetRev, Timestamp, TypeName,
 };
+use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
@@ -373,4 +374,21 @@ pub struct Records {
     pub events: Vec<Event>,
     /// The operation's result, if the batch ends it.
     pub finish: Option<(OperationStatus, Option<Failure>)>,
+}
+
+/// A batch under construction. It lists changed rows by id, and copies each one once at the end.
+#[derive(Debug, Default)]
+pub(crate) struct Draft {
+    pub(crate) entries: Vec<JournalEntry>,
+    pub(crate) events: Vec<Event>,
+    pub(crate) then: Vec<Act>,
+    pub(crate) touched: IndexSet<RowId>,
+}
+
+impl Draft {
+    /// Completes the batch with a copy of each changed row from `rows`.
+    pub(crate) fn into_batch(self, rows: &IndexMap<RowId, Row>) -> Batch {
+        let touched = self.touched.iter().filter_map(|id| rows.get(id).cloned());
+        Batch::new(self.entries, touched.collect(), self.events, self.then)
+    }
 }

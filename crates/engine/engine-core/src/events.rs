@@ -1,6 +1,6 @@
 //! Builds an operation's progress events.
 
-use crate::draft::Draft;
+use crate::batch::Draft;
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::progress::Progress;
 use formwork_core_model::{

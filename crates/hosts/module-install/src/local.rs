@@ -1,10 +1,10 @@
 //! Reads a module from this machine's files, with the directories that it calls.
 
 use crate::ModuleError;
-use crate::links::{Link, leading_outside};
 use crate::source::is_relative;
 use formwork_hcl::{Configuration, Dialect, Inputs, LeftOut, Links, Package, leave_out_private, lexical};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 /// The most calls with relative paths, at any depth.
@@ -166,4 +166,33 @@ pub(crate) fn relative(from: &Path, to: &Path) -> String {
     let mut parts = if up == 0 { vec![".".to_owned()] } else { vec!["..".to_owned(); up] };
     parts.extend(to.iter().skip(shared).map(|part| part.to_string_lossy().into_owned()));
     parts.join("/")
+}
+
+/// A link in a local module, or on the way to one of its directories.
+///
+/// A plan sends a module to its server, so a pull request could otherwise make it send any file of a CI runner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Link {
+    /// Its path, relative to the project.
+    pub(crate) name: String,
+    /// The real path that it leads to.
+    pub(crate) target: PathBuf,
+}
+
+impl fmt::Display for Link {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "`{}` links to `{}`", self.name, self.target.display())
+    }
+}
+
+/// The links that lead neither into the project's repository nor into the module's `directories`. The contents of `.git`
+/// and state files count as outside, since they may have credentials.
+fn leading_outside(mut links: Vec<Link>, project: &Path, directories: &[PathBuf]) -> Vec<Link> {
+    let repository = project.ancestors().find(|above| above.join(".git").exists()).unwrap_or(project);
+    links.retain(|link| {
+        let roots = directories.iter().map(PathBuf::as_path).chain([repository]);
+        roots.filter_map(|root| link.target.strip_prefix(root).ok()).all(Package::leaves_out)
+    });
+    links.sort_by(|left, right| left.name.cmp(&right.name));
+    links
 }

@@ -61,7 +61,7 @@ pub(crate) fn accompanied(job: DomainJob, companion: OptionalCompanion) -> Domai
     let Some(companion) = companion else { return job };
     Box::new(move |tx| {
         companion.before(tx)?;
-        let answer = crate::automation::causes::caused_by(companion.causes(), || job(tx))?;
+        let answer = crate::automation::firings::caused_by(companion.causes(), || job(tx))?;
         companion.after(tx, &answer)?;
         Ok(answer)
     })

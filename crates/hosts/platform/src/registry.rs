@@ -63,7 +63,7 @@ const RECORDS: &[&dyn PlatformType] = &[
 
 static CATALOG: LazyLock<Arc<PlatformCatalog>> =
     LazyLock::new(|| Arc::new(PlatformCatalog::new(DECLARABLE, RECORDS, &Observer)));
-static ACTIONS: LazyLock<BTreeSet<String>> = LazyLock::new(|| tool::actions::callable(catalog()));
+static ACTIONS: LazyLock<BTreeSet<String>> = LazyLock::new(|| tool::callable_actions(catalog()));
 
 /// The catalogue of all types.
 pub(crate) fn catalog() -> &'static Arc<PlatformCatalog> {

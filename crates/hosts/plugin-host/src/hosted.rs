@@ -8,8 +8,6 @@
 //! output. *Private bytes* are opaque data that a plugin stores with an object.
 
 mod checks;
-mod contents;
-mod identity;
 mod optional;
 
 use crate::launch::{Client, chain};
@@ -272,6 +270,57 @@ impl Hosted {
     /// The plugin's name, for errors. The namespace would be ambiguous, since several plugins may share one.
     fn plugin_name(&self) -> String {
         self.supervisor.name().to_owned()
+    }
+
+    /// Lists the contents of objects that a plan deletes; none if the process does not implement the call.
+    async fn ask_for_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let message = pb::ContentsRequest::from((context, request));
+        let send = async |mut client: Client, request| match client.list_contents(request).await {
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(Response::new(pb::ContentsResponse::from(Ok(Vec::<Contents>::new()))))
+            }
+            answered => answered,
+        };
+        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
+    }
+
+    /// Deletes the old object of a replacement. Falls back to an ordinary delete if the process does not implement the
+    /// call.
+    async fn send_delete_replaced(
+        &self,
+        context: &CallContext,
+        request: DeleteReplacedRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        let delete = request.delete.clone();
+        let message = pb::DeleteReplacedRequest::from((context, request));
+        let send = async |mut client: Client, request| match client.delete_replaced(request).await {
+            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+            answered => answered.map(|response| response.map(Some)),
+        };
+        match self.call(context, message, send).await {
+            Ok((Some(answer), millis)) => answer.into_outcome(&self.plugin_name(), millis),
+            Ok((None, _)) => formwork_plugin::ResourcePlugin::delete(self, context, delete).await,
+            Err(error) => error.into_progress(Operation::Delete),
+        }
+    }
+
+    /// Asks the process for the objects' identities. Unlike the other optional calls, this one has no default: a plugin
+    /// that has groups must implement it.
+    async fn ask_for_identities(
+        &self,
+        context: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        let message = pb::IdentifyRequest::from((context, request));
+        let answered =
+            self.call(context, message, async |mut client, request| client.identify_objects(request).await);
+        let (answer, millis) = answered.await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 }
 

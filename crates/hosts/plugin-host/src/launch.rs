@@ -1,9 +1,7 @@
 //! Starts a plugin's process and performs the handshake: the process proves that it is the one that was
 //! started, the protocol versions are compared, and it announces its types.
 
-use crate::announce::AnnounceRequest;
 use crate::error::LaunchError;
-use crate::key::{CallKey, KeyedChannel};
 use crate::options::{HostLimits, Overhear};
 use crate::output::{self, StderrTail, Stream, Writer};
 use crate::process::{Ended, ProcessHandle, Running};
@@ -11,9 +9,12 @@ use crate::redact::LogRedactor;
 use formwork_core_model::TypeName;
 use formwork_plugin::PluginType;
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
-use formwork_plugin::wire::{Announcement, CHECKS_KEY, Description, LARGEST_MESSAGE, PROTOCOL, pb, variable};
+use formwork_plugin::wire::{
+    Announcement, CHECKS_KEY, Description, KEY, LARGEST_MESSAGE, PROTOCOL, pb, variable,
+};
 use formwork_rules::Backoff;
 use formwork_secret::{Secret, hex, random_bytes};
+use hyper::http::uri::PathAndQuery;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +27,11 @@ use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tokio::process::Command;
 use tokio::sync::watch;
+use tonic::metadata::AsciiMetadataValue;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
+use tonic::{Request, Response, Status};
 
 /// The longest path of a Unix socket, in bytes. macOS allows fewer than Linux.
 const MAX_SOCKET_PATH: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
@@ -379,6 +384,63 @@ pub(crate) fn chain(error: &(dyn std::error::Error + 'static)) -> String {
         }
     }
     crate::escape::shown(&text, 500)
+}
+
+/// The protocol's `AnnounceRequest` with all its fields. The generated [`pb::AnnounceRequest`] has only the first two,
+/// because a new public field would break Rust code that builds one.
+///
+/// The request carries the name, version, namespace and types that the host expects.
+#[derive(prost::Message)]
+pub(crate) struct AnnounceRequest {
+    #[prost(uint32, tag = "1")]
+    pub(crate) protocol: u32,
+    #[prost(string, tag = "2")]
+    pub(crate) host_version: String,
+    #[prost(string, tag = "3")]
+    pub(crate) name: String,
+    #[prost(string, tag = "4")]
+    pub(crate) version: String,
+    #[prost(string, tag = "5")]
+    pub(crate) namespace: String,
+    #[prost(string, repeated, tag = "6")]
+    pub(crate) types: Vec<String>,
+}
+
+impl AnnounceRequest {
+    /// Sends the request, and returns the process's description of itself.
+    pub(crate) async fn send(self, channel: KeyedChannel) -> Result<Response<pb::Announcement>, Status> {
+        let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(LARGEST_MESSAGE);
+        client.ready().await.map_err(|error| Status::from_error(error.into()))?;
+        let path = PathAndQuery::from_static("/formwork.plugin.v1.Plugin/Announce");
+        let codec = tonic_prost::ProstCodec::<Self, pb::Announcement>::default();
+        client.unary(Request::new(self), path, codec).await
+    }
+}
+
+/// A channel that sends the key with every call.
+pub(crate) type KeyedChannel = InterceptedService<Channel, CallKey>;
+
+/// The key of one process.
+#[derive(Clone)]
+pub(crate) struct CallKey(Arc<Secret<String>>);
+
+impl CallKey {
+    pub(crate) fn generate() -> Self {
+        Self(Arc::new(Secret::new(hex(&random_bytes::<16>()))))
+    }
+
+    pub(crate) fn expose(&self) -> &str {
+        self.0.expose()
+    }
+}
+
+impl Interceptor for CallKey {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let mut value: AsciiMetadataValue = self.expose().parse().expect("hexadecimal digits are ASCII");
+        value.set_sensitive(true);
+        request.metadata_mut().insert(KEY, value);
+        Ok(request)
+    }
 }
 
 #[cfg(test)]

@@ -23,8 +23,6 @@
 //! - A *receipt* is a plugin's local record of a call, from which it recovers the outcome after a crash.
 //! - An *extract* is source code that Formwork generates from existing resources.
 
-mod address;
-mod announce;
 mod built_in;
 mod error;
 mod escape;
@@ -35,7 +33,6 @@ mod indexed;
 mod inspect;
 mod install;
 mod installed;
-mod key;
 mod launch;
 mod layout;
 mod manifest;

@@ -288,7 +288,7 @@ impl Schemas for SchemaPackages {
         let uri = uri.ok_or_else(|| {
             format!("the schema of the plugin `{name}` is not published: its project has no `package`")
         })?;
-        Ok(crate::address::resolvable(&uri, name, &package.version))
+        Ok(resolvable_address(&uri, name, &package.version))
     }
 }
 
@@ -341,4 +341,49 @@ pub fn schema_diff(
         described.map_err(|reason| SchemaDiffError::Unreadable { version: version.to_owned(), reason })
     };
     Ok(SchemaDiff::between(&described(from)?.resources, &described(to)?.resources))
+}
+
+/// The host of addresses that stand for the installed plugin of their name.
+const INSTALLED_HOST: &str = "formwork.invalid";
+/// The host of the catalogue of formae, the tool whose plugins' schemas Formwork reads. It publishes each schema under
+/// the version of its plugin.
+const HUB_HOST: &str = "hub.platform.engineering";
+/// The domains that RFC 2606 reserves. Nothing can be published below them.
+const RESERVED: [&str; 7] =
+    ["localhost", "invalid", "test", "example", "example.com", "example.net", "example.org"];
+
+/// Turns the package address that a schema's `PklProject` declares into one that can be resolved. An address in the
+/// catalogue gets the plugin's version, and a placeholder on a reserved domain is redirected to the installed plugin.
+fn resolvable_address(declared: &str, plugin: &str, version: &str) -> String {
+    let host = declared.trim_start_matches("package://").split('/').next().unwrap_or_default();
+    let is_below =
+        |domain: &&str| host.strip_suffix(*domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
+    match declared.rsplit_once('@') {
+        // A checkout lacks the file from which a release takes its schema's version.
+        Some((base, _)) if host == HUB_HOST => format!("{base}@{version}"),
+        Some((_, own)) if host != INSTALLED_HOST && RESERVED.iter().any(is_below) => {
+            format!("package://{INSTALLED_HOST}/pkl/{plugin}@{own}")
+        }
+        _ => declared.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_placeholder_is_replaced() {
+        let installed = "package://formwork.invalid/pkl/files@0.1.0";
+        for (declared, address) in [
+            ("package://localhost/sftp@0.1.0", installed),
+            ("package://pkl.example.com/a/b@0.1.0", installed),
+            ("package://hub.platform.engineering/a@0.999.0", "package://hub.platform.engineering/a@2.0.0"),
+        ] {
+            assert_eq!(resolvable_address(declared, "files", "2.0.0"), address);
+        }
+        for declared in ["package://localhost:8443/a@0.1.0", "package://anexample.com/a@0.1.0", installed] {
+            assert_eq!(resolvable_address(declared, "files", "2.0.0"), declared);
+        }
+    }
 }

@@ -35,14 +35,12 @@ mod page;
 mod plan;
 mod plan_details;
 mod plan_effect;
-mod plan_refresh;
 mod progress;
 mod project;
 mod purge;
 mod requests;
 mod restore;
 mod review;
-mod revision;
 mod rule;
 mod sign_on;
 mod state;
@@ -83,7 +81,8 @@ pub use forma::{
     FormaTarget, FoundResource, GraphForma, LeftOut, OnDependents,
 };
 pub use formation::{
-    DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
+    DeleteResult, Formation, FormationResource, FormationRevision, FormationStatus, OperationAccepted,
+    ResourceStatus,
 };
 pub use formwork_http::Proxies;
 pub use generator::{FormaGenerator, GeneratorUser};
@@ -107,11 +106,10 @@ pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
 };
 pub use plan_details::{
-    AwaitedOutput, ChangeDetails, InnerChange, PlanDetails, PlanPart, PlannedHook, PropertyChange,
-    SettingChange, WaitingForma,
+    AwaitedOutput, ChangeDetails, InnerChange, KnownDrift, PlanDetails, PlanPart, PlanRefresh, PlannedHook,
+    PropertyChange, SettingChange, WaitingForma,
 };
 pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
-pub use plan_refresh::{KnownDrift, PlanRefresh};
 pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
@@ -123,7 +121,6 @@ pub use restore::{OperationDetails, RestoreReport, RestoredResource};
 pub use review::{
     ApprovalRequirement, DecideReview, Review, ReviewApproval, SubmitReview, SupersededReviews,
 };
-pub use revision::FormationRevision;
 pub use rule::{
     PROJECT_RULES, Rule, RuleChecks, RuleTest, StoreRule, TestRule, TestedOperation, accepts_project_rules,
 };

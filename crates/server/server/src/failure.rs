@@ -1,7 +1,6 @@
 //! The error type of all routes, and its conversion to an HTTP response with the standard error body.
 
 use crate::request_context;
-use crate::status::status_of;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
@@ -194,4 +193,21 @@ pub(crate) fn listed_refusal(mut refusal: Failure) -> ErrorDetail {
         meta.insert("details".to_owned(), json!(details));
     }
     refusal.into()
+}
+
+/// The HTTP status that an error of this code has.
+pub fn status_of(code: ErrorCode) -> StatusCode {
+    StatusCode::from_u16(code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_code_has_its_status() {
+        let errors = ErrorCode::ALL.iter().filter_map(|code| ErrorCode::parse_error(code.as_str()));
+        let lines: Vec<_> = errors.map(|code| format!("{} {code}", status_of(code).as_u16())).collect();
+        insta::assert_snapshot!(lines.join("\n"));
+    }
 }

@@ -9,7 +9,6 @@ mod expr;
 mod member;
 mod module;
 mod object;
-mod operator;
 mod primary;
 mod recovery;
 mod string;

@@ -7,7 +7,7 @@ use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_onl
 use super::derived;
 use super::generated_values::copies::{Copies, Source};
 use super::generated_values::find::{Field, ReleaseContext, blanked, differences, entries};
-use super::generated_values::held::{HELD, Held};
+use super::generated_values::settle::{HELD, Held};
 use super::generated_values::{
     DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE, WATCH, digest_of_patterns, request_names,
     secret_name,

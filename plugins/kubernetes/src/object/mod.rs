@@ -12,7 +12,6 @@ mod identity;
 mod kept;
 pub(crate) mod namespace_use;
 mod overwrite;
-mod ports;
 mod projection;
 pub(crate) mod quantity;
 mod readiness;
@@ -24,11 +23,12 @@ mod system;
 pub(crate) mod unknown_fields;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
-pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, is_awaited, manifest_of, timeout};
+pub(crate) use declared::{
+    DeclaredObject, MAX_EQUAL_PORTS, TOKEN_ANNOTATION, is_awaited, manifest_of, protocol_of, timeout,
+};
 pub(crate) use fields::{MANAGER, is_our_annotation, is_our_data, is_our_field};
 pub(crate) use identity::{Identity, Type, group_of};
 pub(crate) use overwrite::{check_overwrite, guarded_fields, is_unwritten};
-pub(crate) use ports::{MAX_EQUAL_PORTS, protocol_of};
 pub(crate) use projection::dropped_fields;
 pub(crate) use readiness::{
     Readiness, deletion_status, is_stuck, may_have_stuck_pod, pod_trouble, readiness,

@@ -4,7 +4,6 @@
 //! A [`Renderer`] produces documents. They get their namespaces, pass through the forma's rules, are checked, and
 //! become resources with the labels that `import manifests` would give them.
 
-mod autoscaled;
 pub mod cluster;
 mod definitions;
 pub mod files;
@@ -20,7 +19,6 @@ mod stages;
 #[cfg(test)]
 mod tests;
 mod unstable;
-mod versions;
 
 use crate::capabilities::Capabilities;
 use crate::helm::{Outcome, Situation};

@@ -2,13 +2,12 @@
 //! fields.
 
 use super::leaves::{Leaves, is_marker};
-use super::{
-    Document, ObjectOptions, Request, error, located, marks, no_objects_error, rules, versions, warning,
-};
+use super::{Document, ObjectOptions, Request, error, located, marks, no_objects_error, rules, warning};
 use crate::helm::annotations;
 use crate::kinds::{self, EXTRA_FIELDS, Kind, MINORS, WAIT_FOR_READY};
 use crate::manifests::{self, DEFAULT_NAMESPACE, FileLine, Lines, Manifest, Options};
 use crate::object::namespace_use::{CREATE_ANNOTATION, IF_MISSING, NAMESPACE_TYPE, is_created_if_missing};
+use crate::object::replicas::{AUTOSCALED_ANNOTATION, ScaleTarget, is_autoscaler};
 use crate::object::unknown_fields::removal_rule;
 use crate::object::{SECRET_FIELDS, group_of, text};
 use crate::schema;
@@ -249,7 +248,7 @@ pub(super) fn prepared(
     }
     let scopes = scopes(&objects);
     for object in &mut objects {
-        versions::modernize(&mut object.manifest);
+        modernize(&mut object.manifest);
         let namespaced = object.is_namespaced(&scopes);
         if let Some(metadata) = object.manifest.get_mut("metadata").and_then(Json::as_object_mut) {
             manifests::tidy(metadata, namespaced, request.namespace.unwrap_or(DEFAULT_NAMESPACE));
@@ -366,7 +365,7 @@ pub(super) fn resources(
 ) -> Result<Vec<Expanded>, Vec<Diagnostic>> {
     let mut leaves = Leaves::default();
     let mut objects = Object::all(documents, request.minor, &mut leaves);
-    super::autoscaled::mark(objects.iter_mut().map(|object| &mut object.manifest).collect());
+    mark_autoscaled(objects.iter_mut().map(|object| &mut object.manifest).collect());
     let scopes = scopes(&objects);
     let prefix = request.text("labelPrefix").unwrap_or_default();
     let mut resources = Vec::new();
@@ -491,5 +490,60 @@ impl Schemas {
         });
         known.insert(key, Arc::clone(&schema));
         Some(schema)
+    }
+}
+
+/// Annotates each workload that needs it.
+fn mark_autoscaled(mut manifests: Vec<&mut Json>) {
+    let autoscalers: Vec<Json> = manifests
+        .iter()
+        .filter(|manifest| is_autoscaler(text(&manifest["apiVersion"]), text(&manifest["kind"])))
+        .map(|manifest| Json::clone(manifest))
+        .collect();
+    for autoscaler in &autoscalers {
+        for workload in &mut manifests {
+            // If the workload declares a count, removing the annotation causes the update that sets the count again.
+            // KEDA's autoscaler needs the annotation too: it is created only after the update that would reset the
+            // count.
+            let is_needed = !workload["spec"]["replicas"].is_null() || autoscaler["kind"] == "ScaledObject";
+            let annotations = &workload["metadata"]["annotations"];
+            if is_needed
+                && ScaleTarget::of(autoscaler).is(workload)
+                && namespace_of(workload) == namespace_of(autoscaler)
+                && (annotations.is_null() || annotations.is_object())
+                && annotations[AUTOSCALED_ANNOTATION].is_null()
+            {
+                workload["metadata"]["annotations"][AUTOSCALED_ANNOTATION] = "true".into();
+            }
+        }
+    }
+}
+
+/// An object's namespace. An object of an unknown kind names none if it is in the default one.
+fn namespace_of(manifest: &Json) -> &str {
+    manifest["metadata"]["namespace"].as_str().unwrap_or(DEFAULT_NAMESPACE)
+}
+
+/// Rewrites an autoscaler of `autoscaling/v1` as the server stores it. One that keeps fields of the newer version in
+/// annotations is left alone.
+///
+/// A custom resource's label has no version. A built-in kind has a type only in its stable version, and only
+/// `HorizontalPodAutoscaler` has two of those.
+fn modernize(object: &mut Json) {
+    let mut annotations = object["metadata"]["annotations"].as_object().into_iter().flatten();
+    if object["apiVersion"] != "autoscaling/v1"
+        || object["kind"] != "HorizontalPodAutoscaler"
+        || annotations.any(|(key, _)| key.starts_with("autoscaling.alpha.kubernetes.io/"))
+    {
+        return;
+    }
+    object["apiVersion"] = "autoscaling/v2".into();
+    if let Some(spec) = object.get_mut("spec").and_then(Json::as_object_mut)
+        && let Some(percentage) =
+            spec.shift_remove("targetCPUUtilizationPercentage").filter(|value| !value.is_null())
+    {
+        let target = json!({ "type": "Utilization", "averageUtilization": percentage });
+        let metric = json!({ "type": "Resource", "resource": { "name": "cpu", "target": target } });
+        spec.insert("metrics".to_owned(), json!([metric]));
     }
 }

@@ -5,9 +5,7 @@ use super::located::{
     OwnerAccess, attributes, capabilities, check_not_moved, gone, location, none_if_missing, page_of,
     path_of, show_attributes, show_location, with_parent_hint,
 };
-use super::named_files::{self, NATIVE_IDS};
-use super::owner_only;
-use crate::confined::{Attributes, FilePath, Kind, OpenFile, Status};
+use crate::confined::{Attributes, FilePath, Kind, OpenFile, Root, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
 use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
@@ -189,11 +187,78 @@ impl LocalType for FileType {
     /// Lists the files below the root, or reads those that the parameter `$nativeIds` names.
     fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         if let Some(ids) = page.parameters.get(NATIVE_IDS) {
-            return named_files::page(context, ids, page);
+            return named_files(context, ids, page);
         }
         let mut listed = page_of(context, Kind::File, page)?;
         // Give private files properties without content, so that discovery does not read and store it.
-        owner_only::describe(&context.root, &mut listed);
+        describe_owner_only(&context.root, &mut listed);
         Ok(listed)
     }
+}
+
+/// The list parameter that names the wanted files.
+const NATIVE_IDS: &str = "$nativeIds";
+
+/// The size of the largest file in a page, in bytes.
+const LARGEST_FILE: u64 = 64 << 10;
+/// The bytes of content after which a page ends. Escaped as JSON, it still fits into a message.
+const PAGE_BYTES: u64 = 1 << 20;
+
+/// A page of the named files with their properties. Its token is the position of the next name.
+///
+/// Files that are large, missing or unreadable are left out. The caller reads each of those, and so learns why.
+fn named_files(context: &LocalContext, ids: &Json, page: Page<'_>) -> Result<ListResult, Fault> {
+    let ids = ids.as_array().and_then(|ids| ids.iter().map(Json::as_str).collect::<Option<Vec<_>>>());
+    let ids = ids.ok_or_else(|| Fault::invalid(format!("`{NATIVE_IDS}` must be an array of strings")))?;
+    if page.parameters.len() > 1 {
+        return Err(Fault::invalid(format!("`{NATIVE_IDS}` must be the only list parameter")));
+    }
+    let start = page.after.map_or(Ok(0), str::parse::<usize>);
+    let start = start.map_err(|_| Fault::invalid(format!("the page token is not one for `{NATIVE_IDS}`")))?;
+    let mut files = Vec::new();
+    let mut bytes = 0;
+    for (position, id) in ids.into_iter().enumerate().skip(start) {
+        if position - start == page.limit || bytes >= PAGE_BYTES {
+            return Ok(ListResult::detailed_page(files, Some(position.to_string())));
+        }
+        if let Ok(Some((path, found))) = FileType::find(context, id)
+            && let size @ ..=LARGEST_FILE = found.status.size
+            && let Ok(properties) = FileType::show(context, &path, found, None)
+        {
+            bytes += size;
+            files.push((id.into(), properties));
+        }
+    }
+    Ok(ListResult::detailed_page(files, None))
+}
+
+/// The permission of the group and of others to read a file.
+const READABLE: u32 = 0o044;
+/// Their permission to enter a directory.
+const SEARCHABLE: u32 = 0o011;
+
+/// Adds the properties of each owner-only file to a page. Like those of a secret file, they have no size and no digest.
+///
+/// Discovery stores the properties that a list has instead of reading the file,
+/// and others can see what it stores.
+fn describe_owner_only(root: &Root, page: &mut ListResult) {
+    for id in &page.native_ids {
+        let Some(path) = path_of(id.as_str()) else { continue };
+        let Some(status) = owner_only(root, &path) else { continue };
+        let mut shown = Map::new();
+        show_location(&path, &mut shown);
+        show_attributes(status, &mut shown);
+        page.resource_properties.insert(id.clone(), Json::Object(shown));
+    }
+}
+
+/// A file's status, if its own mode or that of a directory between it and the root keeps all other users out.
+fn owner_only(root: &Root, path: &FilePath) -> Option<Status> {
+    let mut directory = root.directory(&FilePath::root()).ok()?;
+    let mut is_closed = false;
+    for name in path.parent().names() {
+        directory = directory.enter(name).ok()?;
+        is_closed |= directory.own_status().ok()?.mode & SEARCHABLE == 0;
+    }
+    directory.status(path.name()).ok()?.filter(|status| is_closed || status.mode & READABLE == 0)
 }

@@ -5,8 +5,6 @@ mod contents;
 mod directory;
 mod file;
 mod located;
-mod named_files;
-mod owner_only;
 mod symlink;
 
 pub(crate) use contents::{DIRECTORY, contents, is_deleted_directory};

@@ -10,7 +10,6 @@ pub(crate) mod expiry;
 mod identity;
 mod import;
 mod jobs;
-mod lending;
 mod listing;
 mod new_parents;
 mod opinion;
@@ -30,8 +29,9 @@ use crate::kinds::{LoadedType, LoadedTypes};
 use crate::module::confined_launch;
 use crate::options::{Options, duration};
 use crate::provider::caller::{Caller, CommonDirectory};
-use crate::provider::loans::Lender;
+use crate::provider::loans::{Lender, LoanRequest};
 use crate::provider::pool::{Pool, PoolLimits};
+use crate::provider::usage::Usage;
 use crate::provider::{Launch, Process};
 use crate::receipts::Receipts;
 use crate::schema::Block;
@@ -39,6 +39,7 @@ use crate::secrets::Secrets;
 use formwork_core_model::reserved::{CODE, CONFINED};
 use formwork_model::{Json, Secret, TypeName};
 use formwork_plugin::{CallContext, HostPaths};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -228,4 +229,30 @@ impl Bridge {
 /// The directory that records the running provider processes, so that a later bridge can end those left behind.
 fn process_records(receipts: &Receipts) -> PathBuf {
     receipts.directory().join("processes")
+}
+
+/// Starts to lend a bridge's processes. If that fails, modules start their own.
+fn start_lending(bridge: &Bridge, common: &CommonDirectory) {
+    let shared = Arc::downgrade(&bridge.0);
+    let supply = move |request: LoanRequest| -> BoxFuture<'static, Option<Usage>> {
+        let bridge = shared.upgrade().map(Bridge);
+        Box::pin(async move { usage_for(bridge?, request).await })
+    };
+    match Lender::start(common, bridge.settings(), Arc::new(supply)) {
+        Ok(lender) => *bridge.0.lender.lock() = Some(lender),
+        Err(error) => tracing::warn!("cannot share the provider's processes with modules: {error}"),
+    }
+}
+
+/// The use of the operation's process; `None` if it runs in another directory or cannot log in. The run then starts its
+/// own, and reports that one's error.
+async fn usage_for(bridge: Bridge, request: LoanRequest) -> Option<Usage> {
+    let operation = bridge.0.common.get()?.operation(request.operation);
+    let target = bridge.target(&Secret::new(request.config)).ok()?;
+    if target.confinement.is_some() || bridge.directory(&target) != request.directory {
+        return None;
+    }
+    let process = Caller::of_operation(operation.clone()).scope(bridge.process(&target)).await.ok()?;
+    let write_lock = target.write_lock(&operation, &bridge.settings().address);
+    Some(Usage::new(process, Some(&operation.id), write_lock, request.parallelism))
 }

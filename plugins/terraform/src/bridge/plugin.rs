@@ -1,7 +1,7 @@
 //! Implements [`ResourcePlugin`] for the [`Bridge`], by passing each call to the module that handles it.
 
 use super::change::Change;
-use super::{Bridge, lending, process_records};
+use super::{Bridge, process_records, start_lending};
 use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::provider::caller::CommonDirectory;
@@ -231,7 +231,7 @@ impl ResourcePlugin for Bridge {
         self.0.receipts.get_or_init(|| Arc::new(opened));
         let common = self.0.common.get_or_init(|| CommonDirectory::above(&given.directory));
         orphans::end_all(&common.lenders()).await;
-        lending::start(self, common);
+        start_lending(self, common);
         Ok(())
     }
 

@@ -1,5 +1,7 @@
 //! The evaluator of one forma.
 
+use super::absorb::secrets_of;
+use super::load::{FormaInput, evaluate};
 use super::var_formats::values_for_root;
 use crate::context::Context;
 use crate::error::{EvalError, LoadError, UsageError};
@@ -12,10 +14,11 @@ use formwork_absorb::{Absorbed, Change, Drifted, Guard};
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, ProjectId, SourceFile};
 use formwork_forma::variables::{Findings, examples, examples_for_empty, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
-use formwork_secret::Redactor;
+use formwork_secret::{MIN_SECRET_BYTES, REDACTED, Redactor};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
 use pkl_core::reader::{file_path, file_uri};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -390,4 +393,28 @@ impl FormaHost {
     fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {
         limits::watched(&self.host.context, &self.host.limits, evaluate)
     }
+}
+
+/// The value of an expression in the forma's module, as text. References are placeholders, and secrets are masked.
+///
+/// # Errors
+/// The forma or the expression cannot be evaluated.
+pub fn expression(context: &Context, input: &FormaInput<'_>, expression: &str) -> Result<String, LoadError> {
+    // Only the whole forma shows which plain strings end up in secret properties.
+    let (host, evaluated) = evaluate(context, input)?;
+    let mut secrets = secrets_of(&host, &evaluated.forma);
+    secrets.extend(evaluated.forma.hidden_texts());
+    let mut redactor = Redactor::new();
+    for secret in &secrets {
+        redactor.add(secret);
+    }
+    let mut text = redactor.redact(&host.expression(expression, &redactor)?).into_owned();
+    // The redactor does not search for a short secret, so that is masked where it is a whole string.
+    for secret in secrets.iter().filter(|secret| (1..MIN_SECRET_BYTES).contains(&secret.expose().len())) {
+        if text == *secret.expose() {
+            return Ok(REDACTED.to_owned());
+        }
+        text = text.replace(&Value::from(secret.expose().as_str()).to_string(), &format!("\"{REDACTED}\""));
+    }
+    Ok(text)
 }

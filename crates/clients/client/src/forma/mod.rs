@@ -3,7 +3,6 @@
 mod absorb;
 pub mod all;
 mod earlier_file;
-mod expression;
 mod host;
 mod imports;
 mod json_file;
@@ -24,8 +23,7 @@ mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
 pub use earlier_file::EarlierFile;
-pub use expression::expression;
-pub use host::FormaHost;
+pub use host::{FormaHost, expression};
 pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};
 pub use neighbours::{AppliedStack, Neighbours};

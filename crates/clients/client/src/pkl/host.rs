@@ -1,11 +1,11 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
 
-use super::loose::WithFormae;
 use super::outside::OutsideReads;
 use super::properties::{RecordingReader, RequestedProperties};
 use super::root_reader::RootReader;
 use super::trees::TreeCache;
 use super::{allowed, confined, limits, readers};
+use crate::addresses::FORMAE;
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
 use crate::files::normal;
@@ -18,11 +18,11 @@ use crate::settings::{EvalOptions, ProjectOptions};
 use crate::{addresses, packages};
 use formwork_forma::Drafts;
 use formwork_forma::library::{self, RandomValues};
-use formwork_forma::package::PackageReader;
+use formwork_forma::package::{PackageReader, SCHEME};
 use formwork_forma::tfvars::TfvarsReader;
 use formwork_forma::variables::Secrecy;
 use formwork_plugin_host::InstalledSchema;
-use pkl_core::host::Dependencies as _;
+use pkl_core::host::{Dependencies, ReadError};
 use pkl_core::reader::{EnvReader, FileReader, PropertyReader};
 use pkl_core::{Evaluator, Limits, ModuleSource};
 use pkl_project::{
@@ -373,5 +373,18 @@ fn project_directory(project: &ProjectOptions, directory: &Path) -> Option<PathB
         // As in the official CLI, it is relative to the process's directory, not to `--working-dir`.
         Some(given) => std::path::absolute(given).ok().map(|path| normal(&path)),
         None => nearest_project(directory),
+    }
+}
+
+/// The dependencies that packages declare, and the built-in `@formae` for everything else.
+struct WithFormae(Arc<ProjectDependencies>);
+
+impl Dependencies for WithFormae {
+    /// Resolves the dependency `name` of the module at `base`. `@formae` is built in, unless a package imports it.
+    fn locate(&self, base: &str, name: &str) -> Result<String, ReadError> {
+        if name == FORMAE && !base.starts_with("package:") {
+            return Ok(format!("{SCHEME}:"));
+        }
+        self.0.locate(base, name)
     }
 }

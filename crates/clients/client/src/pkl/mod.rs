@@ -4,7 +4,6 @@ mod allowed;
 pub(crate) mod confined;
 mod host;
 pub(crate) mod limits;
-mod loose;
 mod outside;
 mod properties;
 mod readers;

@@ -12,20 +12,25 @@ use super::neighbours::{DirectoryNeighbours, StartTurn};
 use super::sandbox::ServerSandbox;
 use super::schema_source::InstalledSchemas;
 use super::sent_code::StoredCode;
-use super::{plugins, restored, sign_on, stores, telemetry};
+use super::{plugins, restored, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
+use crate::settings::proxies;
 use formwork_api::Client;
-use formwork_config::{Database, Environment, Risk, Settings};
-use formwork_control::{Control, ControlOptions, CustomTypes, InstalledModules, OutsideTypes, Surroundings};
+use formwork_config::{ConfigError, Database, Environment, Risk, Settings, name};
+use formwork_control::{
+    Control, ControlOptions, CustomTypes, Home, InstalledModules, OutsideTypes, PublicUrl, Registration,
+    RelyingParty, Surroundings,
+};
 use formwork_core_model::provider_work::RUNNING_OPERATIONS;
 use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, OperationId, OwnerId, Secret};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
-use formwork_server::{Listeners, ServerOptions, Shutdown, Tls};
+use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown, Tls};
 use formwork_store::Store;
 use parking_lot::Mutex;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -180,7 +185,7 @@ impl Host {
     ) -> Result<Option<Self>, SessionError> {
         context.observer.start_logging(settings.log);
         let custom = custom_types(settings)?;
-        let sign_on = sign_on::relying_party(settings)?;
+        let sign_on = relying_party(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
         let Some(mut lock) = take_lock(settings, role).await? else { return Ok(None) };
         // A console has a second lock, which it holds alone, so there is at most one.
@@ -224,7 +229,7 @@ impl Host {
             let installed = InstalledModules((context.built_in)(&settings.data_dir).modules);
             plugins.supply_code(StoredCode::without_server(&control, installed));
         }
-        let token = super::admin_token::register(context, &control, settings).await?;
+        let token = register_admin_token(context, &control, settings).await?;
         let socket = settings.data_dir.agent_socket();
         // A killed server leaves its socket behind, which other commands would take for a sign of life. A console that
         // starts now listens only after this turn.
@@ -239,7 +244,7 @@ impl Host {
             let mut listeners = Listeners::new();
             listeners.unix(&socket).await?;
             if let Some((address, tls)) = listen {
-                listeners.tcp_with(address, sign_on::exposure(&control, settings).await?, tls).await?;
+                listeners.tcp_with(address, exposure(&control, settings).await?, tls).await?;
             }
             let options = ServerOptions {
                 sign_on,
@@ -584,7 +589,7 @@ fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token:
 /// The options for `Control`. The concurrent calls are limited to a quarter of the limit on open files.
 fn options(owner: OwnerId) -> ControlOptions {
     let defaults = EngineOptions::new(owner);
-    let max_slots = defaults.max_slots.min(super::open_files::raise_limit() / 4);
+    let max_slots = defaults.max_slots.min(raise_open_files_limit() / 4);
     let engine = EngineOptions { monitor: telemetry::for_engine(), max_slots, ..defaults };
     ControlOptions { limits: formwork_formation::Limits::default(), engine }
 }
@@ -592,4 +597,78 @@ fn options(owner: OwnerId) -> ControlOptions {
 fn now_millis() -> i64 {
     use formwork_engine::Clock as _;
     SystemClock.now().0
+}
+
+/// Registers the directory's admin token in the store, and returns it. A revoked token is replaced, so whoever has the
+/// directory is never locked out. The caller must hold the `StartTurn`, the lock for setting up the directory.
+async fn register_admin_token(
+    context: &Context,
+    control: &Control,
+    settings: &Settings,
+) -> Result<Secret<String>, SessionError> {
+    let directory = &settings.data_dir;
+    let id = directory.id()?;
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let path = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
+    let path = path.display().to_string();
+    // A PostgreSQL store can be shared by several data directories, which the host and the path tell apart.
+    let place = match settings.database {
+        Database::Sqlite(_) => "alone".to_owned(),
+        Database::Postgres(_) => format!("{host} {path}"),
+    };
+    let home = Home { id: id.text.clone(), is_new: id.is_new, place, host: Some(host), path: Some(path) };
+    let mut token = directory.admin_token()?;
+    // `None` if the token is already registered.
+    let mut registration = control.tokens().register(&token, &home).await?;
+    if registration == Some(Registration::Revoked) {
+        token = directory.renew_admin_token()?;
+        // A new directory takes over the record of an earlier one in the same place, whose token then stops working.
+        // `is_new: false` prevents that: this directory's own record is gone, so any such record is another one's.
+        registration = control.tokens().register(&token, &Home { is_new: false, ..home }).await?;
+        context.notify(Notice::AdminTokenRenewed(&directory.admin_token_file()));
+    }
+    if let Some(Registration::Accepted { replaced, .. }) = &registration {
+        for earlier in replaced {
+            context.notify(Notice::AdminTokenRevoked(earlier));
+        }
+    }
+    // Last, so that a crash before the registration leaves the directory as new as it was.
+    directory.save_id(&id)?;
+    Ok(token)
+}
+
+/// The client of identity providers, if the settings have a public URL.
+fn relying_party(settings: &Settings) -> Result<Option<Arc<RelyingParty>>, SessionError> {
+    let Some(text) = &settings.public_url else { return Ok(None) };
+    let url = PublicUrl::parse(text).ok_or_else(|| {
+        SessionError::Config(ConfigError::InvalidVariable {
+            name: name::PUBLIC_URL,
+            value: text.clone(),
+            expected: "a URL such as `https://formwork.example.com`",
+        })
+    })?;
+    Ok(Some(Arc::new(RelyingParty::new(url, proxies(&Environment::from_process())))))
+}
+
+/// Decides whether the server may listen beyond loopback: only if it has a user or an identity provider, so that
+/// somebody could sign in from there.
+async fn exposure(control: &Control, settings: &Settings) -> Result<Exposure, SessionError> {
+    let has_sign_on = settings.public_url.is_some() && control.identity_providers().has_any().await?;
+    Ok(if has_sign_on || control.users().has_users().await? { Exposure::Network } else { Exposure::Loopback })
+}
+
+/// Enough for several targets at their highest concurrency. macOS refuses more than 10,240.
+const WANTED_OPEN_FILES: u64 = 4096;
+
+/// Raises the soft limit as far as is useful and allowed, and returns it.
+///
+/// Each call in flight needs a connection or a receipt in a plugin, which inherits the limit.
+fn raise_open_files_limit() -> usize {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(WANTED_OPEN_FILES).min(WANTED_OPEN_FILES);
+    let mut limit = current.unwrap_or(WANTED_OPEN_FILES);
+    if limit < wanted && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }).is_ok() {
+        limit = wanted;
+    }
+    usize::try_from(limit).unwrap_or(usize::MAX)
 }

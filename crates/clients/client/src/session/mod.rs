@@ -7,7 +7,6 @@
 //!
 //! - The *instance key* encrypts the secrets in a store.
 
-mod admin_token;
 mod agents;
 mod background;
 mod caller;
@@ -24,7 +23,6 @@ mod lock;
 mod locked_plugins;
 mod need;
 mod neighbours;
-mod open_files;
 pub mod plugins;
 mod recovery;
 pub mod remote;
@@ -32,7 +30,6 @@ pub mod restored;
 pub mod sandbox;
 mod schema_source;
 mod sent_code;
-mod sign_on;
 pub mod stores;
 pub mod telemetry;
 

@@ -1,13 +1,14 @@
 //! The evaluator's effective settings: flags override the project's settings, which override the user's.
 
 use super::environment;
-use super::headers::Headers;
 use super::options::{Assignment, EvalOptions, ExternalReader};
 use super::user_settings::UserSettings;
+use crate::error::EvalError;
 use crate::files::normal;
+use formwork_pkl_http::Header;
 use indexmap::IndexMap;
 use pkl_external::Command;
-use pkl_project::{Http, Settings};
+use pkl_project::{HeaderValues, Http, Settings};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -245,6 +246,47 @@ fn assignments(given: &[Assignment], bare: &str) -> BTreeMap<String, String> {
     let pair =
         |given: &Assignment| (given.name.clone(), given.value.clone().unwrap_or_else(|| bare.to_owned()));
     given.iter().map(pair).collect()
+}
+
+/// A list of headers, in which each invalid one is an error message.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Headers(Vec<Result<Header, String>>);
+
+impl Headers {
+    /// Parses the values of `--http-header`. The argument parser does not, because its errors quote the value, which
+    /// may be a secret.
+    pub(crate) fn of_flags(given: &[String]) -> Self {
+        let header = |text: &String| {
+            let parts =
+                text.split_once('=').and_then(|(pattern, rest)| Some((pattern, rest.split_once(':')?)));
+            let (pattern, (name, value)) = parts.ok_or("write `--http-header PATTERN=NAME:VALUE`")?;
+            Header::new(pattern, name.trim(), value.trim())
+        };
+        Self(given.iter().map(header).collect())
+    }
+
+    /// Converts the setting `http.headers`.
+    pub(crate) fn of_settings(given: IndexMap<String, IndexMap<String, HeaderValues>>) -> Self {
+        let mut all = Vec::new();
+        for (pattern, headers) in given {
+            for (name, values) in headers {
+                let values = match values {
+                    HeaderValues::One(value) => vec![value],
+                    HeaderValues::Many(values) => values,
+                };
+                all.extend(values.iter().map(|value| Header::new(&pattern, &name, value)));
+            }
+        }
+        Self(all)
+    }
+
+    /// Returns all the headers.
+    ///
+    /// # Errors
+    /// One is invalid.
+    pub(crate) fn checked(&self) -> Result<Vec<Header>, EvalError> {
+        self.0.iter().cloned().collect::<Result<_, _>>().map_err(EvalError::Header)
+    }
 }
 
 #[cfg(test)]

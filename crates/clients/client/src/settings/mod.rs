@@ -2,7 +2,6 @@
 
 pub(crate) mod effective;
 pub(crate) mod environment;
-mod headers;
 mod options;
 pub(crate) mod user_settings;
 

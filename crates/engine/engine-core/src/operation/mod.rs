@@ -15,9 +15,9 @@ mod settling;
 mod step;
 mod stop;
 
+use crate::batch::Draft;
 use crate::bystanders::BystanderCheck;
 use crate::call::CallBuilder;
-use crate::draft::Draft;
 use crate::durable_state::TrackKey;
 use crate::edits::Edits;
 use crate::live::{Activity, LiveWork};

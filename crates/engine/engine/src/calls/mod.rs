@@ -15,7 +15,6 @@ pub(crate) mod rate;
 pub(crate) mod read_back;
 pub(crate) mod receipts;
 mod recheck;
-pub(crate) mod remarks;
 mod update;
 mod write_only;
 
@@ -38,7 +37,7 @@ use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::versions::Versions;
 use crate::{Clock, Registry};
-use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
+use answer::{CallNotMade, MarkRules, RawResponse, Remarks, deadline_failure};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, ActorId, ErrorCode, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId,
@@ -59,7 +58,6 @@ use place::{Misplaced, PlaceChecks};
 use prepared::{Prepared, Request};
 use rate::Rates;
 use read_back::ReadBack;
-use remarks::Remarks;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -321,7 +319,7 @@ impl Calls {
         let mut remarks = Remarks::default();
         if let RawResponse::Answer(Ok(result)) = &mut raw {
             if is_module_call(&type_name) {
-                remarks.log = remarks::take_log(result, &redactor);
+                remarks.log = answer::take_log(result, &redactor);
             }
             let step = context.step.and_then(|step| self.plan.step(step));
             if let Some((step, response)) = step.zip(result.resource_properties.as_ref()) {

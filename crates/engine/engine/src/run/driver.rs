@@ -14,7 +14,6 @@ use crate::private::{PendingPrivate, PrivateSlots};
 use crate::run::handle::TaskChannels;
 use crate::run::hooks::Ending;
 use crate::run::lease::{Lease, LeaseEnd};
-use crate::run::running_mark::RunningMark;
 use crate::run::type_limits::FetchedLimits;
 use crate::run::work::Work;
 use crate::secrets::find_by_digest::Recogniser;
@@ -30,9 +29,13 @@ use formwork_core_model::{
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+use std::{fs, io};
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
@@ -587,4 +590,29 @@ fn not_after(act: &Act) -> Option<Timestamp> {
 
 fn row_of<'a>(operation: &'a Operation, plan: &Plan, step: StepId) -> Option<&'a Row> {
     operation.row_for(&plan.step(step)?.row)
+}
+
+/// A locked file that is named after an operation. It is removed when dropped; after a kill, by the recovery's mark.
+///
+/// The mark is a lock on a file. Unlike a last call to each plugin, it also ends when this process is killed.
+pub(crate) struct RunningMark {
+    path: PathBuf,
+    _lock: File,
+}
+
+impl RunningMark {
+    pub(crate) fn create(directory: &Path, operation: &OperationId) -> io::Result<Self> {
+        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let path = directory.join(operation.as_str());
+        let file = File::options().read(true).append(true).create(true).open(&path)?;
+        // The lock is shared, because a stalled process may still have the operation's earlier mark.
+        file.lock_shared()?;
+        Ok(Self { path, _lock: file })
+    }
+}
+
+impl Drop for RunningMark {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
 }

@@ -15,7 +15,6 @@ pub(crate) mod lease;
 mod outage;
 pub(crate) mod owner_name;
 pub(crate) mod recovery;
-mod running_mark;
 pub(crate) mod supervisor;
 pub(crate) mod type_limits;
 mod work;

@@ -7,11 +7,10 @@
 //! namespace for the rate limit. A write that has passed both gets a permit; the operation then journals the call's
 //! intent, and only then is the call made.
 
-use crate::calls::answer::CallNotMade;
+use crate::calls::answer::{CallNotMade, Remarks};
 use crate::calls::lookup::{OwnedIds, find};
 use crate::calls::rate::Share;
 use crate::calls::read_back::ReadBack;
-use crate::calls::remarks::Remarks;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
 use crate::log;

@@ -3,13 +3,11 @@
 //! **Architecture invariant:** a record that cannot be decoded is an [`UnreadableRecord`], never a missing one. A
 //! rewrite keeps the members that this program does not know, because it always starts from an [`Original`].
 
-mod names;
 mod unknown_members;
 
 #[cfg(test)]
 mod tests;
 
-pub use names::RecordNames;
 pub use unknown_members::encode_over;
 
 use crate::{
@@ -17,8 +15,8 @@ use crate::{
     StoredObject, UniqueKey,
 };
 use formwork_core_model::{Json, ProjectId, Timestamp};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 const RESTORE_A_BACKUP: &str = "restore a backup";
@@ -271,6 +269,11 @@ impl StoredObject {
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, UnreadableRecord> {
         decode(&self.doc).map_err(|member| UnreadableRecord::of(self, member))
     }
+
+    /// Its names; none if they are damaged. The rest of the document is not decoded.
+    pub fn names(&self) -> RecordNames<'_> {
+        RecordNames::deserialize(&self.doc).unwrap_or_default()
+    }
 }
 
 /// Decodes a document. The error is the path of the member that is wrong, or `None` for the document itself.
@@ -283,4 +286,27 @@ fn decode<T: DeserializeOwned>(document: &Json) -> Result<T, Option<String>> {
         let path = error.path();
         path.iter().next().map(|_| path.to_string())
     })
+}
+
+/// The members by which records are named.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub struct RecordNames<'a> {
+    /// The label of a stack.
+    pub label: Option<&'a str>,
+    /// The name of a formation, a token or a sign-on rule.
+    pub name: Option<&'a str>,
+    /// The name of a user or a service account.
+    pub username: Option<&'a str>,
+}
+
+impl<'a> RecordNames<'a> {
+    /// The label of a stack, or the name of a formation.
+    pub fn stack(self) -> Option<&'a str> {
+        self.label.or(self.name)
+    }
+
+    /// The name of a user, or of a credential that acts by itself.
+    pub fn actor(self) -> Option<&'a str> {
+        self.username.or(self.name)
+    }
 }

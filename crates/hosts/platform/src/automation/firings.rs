@@ -1,9 +1,7 @@
 //! The firings of event triggers, and the limits that stop loops and floods.
 
-use super::{
-    causes, names,
-    queue::{self, Kind},
-};
+use super::queue::Kind;
+use super::{names, queue};
 use crate::bag::Completeness;
 use crate::definition::PlatformCatalog;
 use crate::document::Document;
@@ -17,6 +15,7 @@ use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
+use std::cell::RefCell;
 
 /// How many event triggers may follow from one another.
 const LONGEST_CHAIN: usize = 5;
@@ -113,7 +112,7 @@ pub(super) fn fire(
     payload: &Json,
 ) -> Result<(), DomainError> {
     let now = tx.now()?;
-    let mut chain = causes::current();
+    let mut chain = current_causes();
     // Each firing links to its trigger and minute, so counting those links gives the rate.
     let minute = format!("{}:{}", trigger.id, now.0 / 60_000);
     // The dropped events of a minute share one firing, so that a flood cannot fill the store either.
@@ -178,4 +177,30 @@ fn loop_error(trigger: &StoredObject, chain: &[String]) -> Option<Json> {
     let message = format!("{problem}, so it did not fire. Narrow the `event_pattern`.");
     let meta = json!({ "reason": reason, "causation_chain": chain, "max_depth": LONGEST_CHAIN });
     Some(json!({ "code": "TRIGGER_CAUSATION_LIMIT", "message": message, "meta": meta }))
+}
+
+thread_local! {
+    static CAUSES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Restores the earlier chain, also after a panic.
+struct EarlierCauses(Vec<String>);
+
+impl Drop for EarlierCauses {
+    fn drop(&mut self) {
+        CAUSES.set(std::mem::take(&mut self.0));
+    }
+}
+
+/// Runs a job whose events these triggers have caused, the first cause first.
+///
+/// Any write can emit an event, so the chain is set around a whole job. A job runs on one thread and never waits.
+pub fn caused_by<T>(triggers: Vec<String>, job: impl FnOnce() -> T) -> T {
+    let _restore = EarlierCauses(CAUSES.replace(triggers));
+    job()
+}
+
+/// The triggers that caused the running job, the first cause first.
+pub fn current_causes() -> Vec<String> {
+    CAUSES.with_borrow(Clone::clone)
 }

@@ -2,7 +2,6 @@
 //! `work` offers it to other crates.
 
 pub(crate) mod audit_cursor;
-pub(crate) mod causes;
 pub(crate) mod events;
 pub(crate) mod firings;
 pub(crate) mod lifecycle;

@@ -7,9 +7,8 @@ pub mod restored;
 pub mod runs;
 pub mod tasks;
 
-pub use crate::automation::causes::{caused_by, current as current_causes};
 pub use crate::automation::events::{Event, has_queued_deliveries};
-pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring};
+pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring, caused_by, current_causes};
 pub use crate::automation::lifecycle::MESSAGE;
 pub use crate::automation::queue;
 

@@ -5,7 +5,6 @@
 
 mod place;
 mod scalar;
-mod tabs;
 
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, LimitExceeded, NUL, Problem};
@@ -15,6 +14,7 @@ use formwork_rules::pasted_text_hint;
 use place::Positions;
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
 use scalar::Scalar;
+use std::borrow::Cow;
 use std::collections::HashMap;
 
 /// An unrecoverable error, which has been reported.
@@ -34,7 +34,7 @@ pub(crate) fn read(text: &str, limits: &Limits, report: &mut Report<'_>) -> Opti
         document_start: Span::default(),
         has_content: false,
     };
-    let spaced = tabs::spaced(text);
+    let spaced = without_tabs_after_colons(text);
     let mut parser = Parser::new_from_str(&spaced);
     while let Some(next) = parser.next_event() {
         let done = match next {
@@ -308,4 +308,33 @@ impl Reader<'_, '_, '_> {
         self.report.push(span, Diagnostic { hint, ..Diagnostic::error(code, Path::root(), message) });
         Stop
     }
+}
+
+const TABBED: &str = ":\t";
+const SPACED: &str = ": ";
+
+/// Replaces the tab after each key's colon with a space, which moves no position. Strings keep their tabs.
+fn without_tabs_after_colons(text: &str) -> Cow<'_, str> {
+    if !text.contains(TABBED) {
+        return Cow::Borrowed(text);
+    }
+    // Only the parser knows where strings are, so it first reads a copy in which all such tabs are replaced.
+    let everywhere = text.replace(TABBED, SPACED);
+    let positions = Positions::new(&everywhere);
+    let mut parser = Parser::new_from_str(&everywhere);
+    let mut result = String::with_capacity(text.len());
+    while let Some(Ok((event, span))) = parser.next_event() {
+        if let Event::Scalar(_, style, ..) = event
+            && style != ScalarStyle::Plain
+        {
+            let span = positions.span(span);
+            let is_quoted = matches!(style, ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted);
+            let span = if is_quoted { positions.scalar(span, style) } else { span };
+            let start = (span.start as usize).max(result.len());
+            result.push_str(&everywhere[result.len()..start]);
+            result.push_str(&text[start..(span.end as usize).max(start)]);
+        }
+    }
+    result.push_str(&everywhere[result.len()..]);
+    Cow::Owned(result)
 }

@@ -8,7 +8,6 @@ mod endpoint;
 mod error;
 mod located;
 mod operations;
-mod progress;
 mod sign_on;
 mod stream;
 mod transport;
@@ -19,10 +18,10 @@ pub use call::{Answer, HttpMethod};
 pub use endpoint::{Endpoint, EndpointError, ServerUrl};
 pub use error::{ApiError, ClientError, TransportError};
 pub use located::{Locate, Located};
-pub use progress::{ObservedRequest, RequestObserver};
 pub use stream::{Events, OperationStream, StreamItem};
 pub use version::{OlderServer, VERSION_HEADER};
 
+use crate::RequestProgress;
 use bytes::Bytes;
 use formwork_http::{Proxies, Roots};
 use formwork_secret::Secret;
@@ -31,7 +30,9 @@ use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Body;
 use hyper::header::HeaderValue;
 use hyper::{Request, Response};
+use operations::item;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 use tower::Service;
 use tower::util::BoxCloneSyncService;
@@ -223,6 +224,21 @@ impl Client {
         self.timeout = timeout;
         self
     }
+
+    /// The same client, whose requests are shown to an observer.
+    #[must_use]
+    pub fn with_observer(mut self, observer: Arc<dyn RequestObserver>) -> Self {
+        self.observer = Some(observer);
+        self
+    }
+
+    /// The progress of a request of the same caller.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND` unless this server is answering that request, and can record it.
+    pub async fn get_progress(&self, id: &str) -> Result<RequestProgress, ClientError> {
+        self.call(HttpMethod::Get, item("/progress", id)).decoded().await
+    }
 }
 
 /// Shows the server's address, and never the token.
@@ -234,3 +250,18 @@ impl fmt::Debug for Client {
 
 #[cfg(test)]
 mod tests;
+
+/// The receiver of a client's requests, except for event streams.
+pub trait RequestObserver: Send + Sync + 'static {
+    /// A request is about to be sent. With `None`, the server is not asked to record it.
+    fn begin(&self) -> Option<Box<dyn ObservedRequest>>;
+}
+
+/// A request that is being answered. It is dropped when the response has been read, or the request has failed.
+pub trait ObservedRequest: Send {
+    /// The value of [`PROGRESS_HEADER`](crate::PROGRESS_HEADER), which is also the id for [`Client::get_progress`].
+    fn id(&self) -> &str;
+
+    /// Receives the final record, whatever the response's status.
+    fn answered(&mut self, progress: RequestProgress);
+}

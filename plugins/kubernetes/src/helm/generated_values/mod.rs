@@ -12,13 +12,12 @@
 //! | `pattern.rs`, `pem.rs` | the fixed text and the generated parts of a field; the contents of certificates |
 //! | `find.rs`, `groups.rs` | from the renderings to the entries |
 //! | `copies.rs`, `traces.rs` | the values that `lookup` finds, and the fields that are made from them |
-//! | `settle.rs`, `held.rs` | the value of each entry, in the plugin |
+//! | `settle.rs` | the value of each entry, in the plugin |
 
 pub(crate) mod calls;
 pub(crate) mod copies;
 pub(crate) mod find;
 mod groups;
-pub(crate) mod held;
 pub(crate) mod pattern;
 pub(crate) mod pem;
 pub(crate) mod settle;

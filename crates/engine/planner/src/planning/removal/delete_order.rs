@@ -4,8 +4,7 @@
 //!
 //! The steps of a stack run in waves: writes, then deletes, then the cleanups of deposed objects.
 
-use super::RemovalPlanner;
-use super::cleanup::{CLEANUPS, deposed_id};
+use super::{CLEANUPS, RemovalPlanner, deposed_id};
 use crate::graph::{Csr, components, narrow, topological_order};
 use crate::planning::draft::CleanupDraft;
 use crate::planning::edges::reached_through;

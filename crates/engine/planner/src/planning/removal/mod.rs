@@ -1,7 +1,6 @@
 //! Plans the removal of rows that are not declared. The object is deleted, or the row is only *forgotten* and the
 //! object left alone.
 
-mod cleanup;
 mod delete_order;
 mod gained_policies;
 
@@ -10,11 +9,12 @@ use super::draft::{PlanDraft, blank_step, row_ref};
 use super::request_index::{ReadResult, RequestIndex};
 use super::safeguards::UndeclaredPolicies;
 use crate::change::baseline;
-use cleanup::DELETES;
+use crate::planning::cause::declaration_place;
+use crate::planning::draft::CleanupDraft;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Cause, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, Object, OpenIntent,
-    OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
+    Action, Cause, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, NativeId, Object,
+    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
@@ -248,4 +248,40 @@ impl RemovalPlanner<'_, '_, '_> {
         kind.and_then(|kind| self.world.kind(kind).capabilities())
             .is_some_and(|capabilities| capabilities.read)
     }
+
+    /// The step that deletes a deposed object. Such steps run last.
+    fn cleanup(&mut self, cleanup: CleanupDraft) -> Step {
+        let row = &self.world.request.rows[cleanup.row];
+        self.draft.pin_name(&cleanup.type_name);
+        let action = Action::Cleanup { native_id: cleanup.native_id };
+        let mut step =
+            blank_step(&row.stack, &row.label, row_ref(row), cleanup.type_name, cleanup.target, action);
+        if let Condition::Replaced(on) = cleanup.when {
+            step.after_steps.push(on);
+        }
+        step.after_steps.extend(self.draft.resolving.get(&cleanup.row));
+        step.when = cleanup.when;
+        step.before = cleanup.before;
+        // A reaped target has stayed unreachable, so its object is left alone.
+        let is_reaped_target = self.world.is_reaped_target(&step.target.name);
+        step.deletion_policy = if is_reaped_target { DeletionPolicy::Retain } else { cleanup.policy };
+        step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };
+        step.position = cleanup.node.map_or(row.position, |node| self.world.node(node).position);
+        step.place =
+            cleanup.node.and_then(|node| declaration_place(self.world, self.world.node(node).resource));
+        step.cause = cleanup.cause;
+        step
+    }
+}
+
+/// The wave of deletions: after all creations and updates of the stack.
+const DELETES: u32 = 1;
+/// The wave of cleanups. It follows all deletes, except those of objects that a deposed object refers to.
+const CLEANUPS: u32 = 2;
+
+/// The id of the object that a cleanup deletes. If an update only may replace the object, it is the row's
+/// current one.
+fn deposed_id<'a>(cleanup: &'a CleanupDraft, rows: &'a [Row]) -> Option<&'a NativeId> {
+    let current = || rows[cleanup.row].current.as_ref().map(|object| &object.native_id);
+    cleanup.native_id.as_ref().or_else(current)
 }

@@ -1,6 +1,5 @@
 //! `agent`: a model with instructions and tools.
 
-mod boundary;
 mod inline;
 mod loop_rules;
 pub(crate) mod needs;
@@ -10,6 +9,7 @@ use super::{check_known, check_least, check_texts};
 use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, TypeEntry, Versions};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
+use crate::policy_document;
 use crate::project::{ProjectSettings, TraceContentMode};
 use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
@@ -112,7 +112,7 @@ impl PlatformType for Agent {
         check_binding(properties, findings);
         check_tool_bindings((self.tool)(), properties, findings);
         loop_rules::check(properties, findings);
-        boundary::check(properties, findings);
+        check_boundary_policy(properties, findings);
         check_knowledge(properties, findings);
         check_output_schema(properties, findings);
         check_texts(properties.member("active_tool_ids"), &Path::of(["active_tool_ids"]), findings);
@@ -343,4 +343,12 @@ fn check_output_schema(properties: Node<'_>, findings: &mut Findings) {
             "output_schema must be a JSON Schema of type object.",
         );
     }
+}
+
+/// Checks an agent's boundary policy, if it has one.
+///
+/// Its statements have the same form as a policy's.
+fn check_boundary_policy(properties: Node<'_>, findings: &mut Findings) {
+    let Some(policy) = properties.member("boundary_policy") else { return };
+    policy_document::check(policy, &Path::of(["boundary_policy"]), "", findings);
 }

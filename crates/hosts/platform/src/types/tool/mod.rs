@@ -1,13 +1,11 @@
 //! `tool`: something that an agent can call.
 
-pub(crate) mod actions;
 mod auth;
 mod pipeline;
-mod sensitive;
 mod tokens;
 
 use super::{check_known, check_texts};
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformCatalog, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::json_logic;
 use crate::node::Node;
@@ -16,6 +14,8 @@ use crate::references::{self, RefKind, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
+use heck::ToKebabCase as _;
+use std::collections::BTreeSet;
 
 pub(crate) use pipeline::for_each_tool;
 pub(super) use tokens::is_header_name;
@@ -127,7 +127,7 @@ impl PlatformType for Tool {
 
     /// The paths of the header values and signing keys that are stored encrypted.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
-        sensitive::places(properties)
+        credential_paths(properties)
     }
 
     /// Collects the ids of the tools in pipeline steps, and of the secrets in `{{secret:…}}` tokens.
@@ -235,4 +235,72 @@ fn check_context_keys(properties: Node<'_>, findings: &mut Findings) {
         let message = format!("context_keys entries must be valid header names; invalid: {}", bad.join(", "));
         findings.error(ErrorCode::InvalidValue, at, message);
     }
+}
+
+/// Words that may stand before a token in an authorization header.
+const SCHEMES: &[&str] = &["", "bearer", "basic", "token", "apikey", "bot", "key"];
+
+/// The paths of all credentials in a tool, its inline tools included.
+///
+/// A value made only of tokens and a scheme name is not a credential,
+/// so `Bearer {{secret:sec_…}}` is shown unmasked.
+fn credential_paths(tool: Node<'_>) -> Vec<Path> {
+    let mut paths = Vec::new();
+    pipeline::for_each_tool(tool, &mut |at, tool| {
+        for part in ["execute", "mcp"] {
+            let Some(request) = tool.member(part) else { continue };
+            let path = at.key(part);
+            if let Some(headers) = request.member("headers") {
+                collect_credentials(headers, &path.key("headers"), &[], &mut paths);
+            }
+            if let Some(auth) = request.member("auth") {
+                collect_credentials(auth, &path.key("auth"), auth::PUBLIC, &mut paths);
+            }
+        }
+    });
+    paths
+}
+
+/// Adds the paths of an object's members that hold credentials, except those named in `public`.
+fn collect_credentials(bag: Node<'_>, at: &Path, public: &[&str], paths: &mut Vec<Path>) {
+    let members = bag.members().into_iter().filter(|(name, _)| !public.contains(name));
+    paths.extend(members.filter(|(_, value)| is_credential(*value)).map(|(name, _)| at.key(name)));
+}
+
+/// Whether a value is a credential: anything but `{{…}}` tokens with at most a scheme name beside them.
+fn is_credential(value: Node<'_>) -> bool {
+    if value.is_null() {
+        return false;
+    }
+    let Some(text) = value.known_text() else {
+        // A value that is only a reference or a parameter is secret if its source is.
+        return !value.is_expression() || value.is_formula();
+    };
+    let parsed = tokens::parse(&text);
+    parsed.tokens.is_empty() || !SCHEMES.contains(&parsed.rest.trim().to_ascii_lowercase().as_str())
+}
+
+/// Operations that are not in the table of the types' routes, and SOAT's names of those that are.
+const OTHER_ACTIONS: &str = "abort-agent-release acknowledge-exception add-conversation-message \
+    add-session-message approve-approval attach-user-policies call-tool cancel-orchestration-run \
+    create-agent-generation create-chat-completion create-dataset-item-from-generation create-embeddings \
+    create-formation create-project create-usage-threshold create-user delete-formation delete-project \
+    delete-usage-threshold delete-user download-file download-file-base64 evaluate-guardrail \
+    generate-conversation-message generate-session-response get-ai-provider-prices get-approval \
+    get-current-user get-document-status get-exception get-formation get-orchestration-run get-price-book \
+    get-project get-project-prices get-task-history get-usage get-usage-receipt get-user \
+    get-webhook-delivery ingest-document list-approvals list-audit-entries list-eval-results \
+    list-exceptions list-formation-events list-formations list-orchestration-runs list-projects \
+    list-task-transitions list-usage-meters list-usage-thresholds list-users list-webhook-deliveries \
+    patch-agent plan-formation promote-agent-release redeliver-webhook-delivery reingest-document \
+    reject-approval resolve-exception resume-orchestration-run search-knowledge set-agent-release \
+    start-eval-run start-orchestration-run submit-agent-tool-outputs submit-human-input \
+    submit-session-tool-outputs update-ai-provider-prices update-formation update-project \
+    update-project-prices upload-file-base64 upsert-price-book validate-formation validate-orchestration";
+
+/// The names of the operations that a `builtin` tool can call (`create-agent`).
+pub(crate) fn callable_actions(catalog: &PlatformCatalog) -> BTreeSet<String> {
+    let of_types =
+        catalog.entries().flat_map(|entry| entry.definition().route.operations()).map(str::to_kebab_case);
+    of_types.chain(OTHER_ACTIONS.split(' ').map(str::to_owned)).collect()
 }

@@ -10,7 +10,6 @@ mod documents;
 pub mod frames;
 mod identifiers;
 mod order;
-mod patterns;
 mod resources;
 mod sql;
 mod stated;
@@ -18,6 +17,7 @@ mod stated;
 mod tests;
 
 use super::{Observed, ObservedLeaf, ObservedPart};
+use crate::references::path as parsed;
 use candidates::{Candidate, Candidates, NATIVE_ID, ValueUse};
 use formwork_core_model::{
     Json, Label, NativeId, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName,
@@ -359,4 +359,36 @@ impl<'a> Linker<'a> {
             ..Ref::native_id(label.clone())
         }
     }
+}
+
+/// The values that a pattern selects, with their paths. None is null.
+fn select<'j>(pattern: &str, root: &'j Json) -> Vec<(Path, &'j Json)> {
+    let mut found = vec![(Path::root(), root)];
+    for segment in parsed(pattern).segments() {
+        let Segment::Key(key) = segment else { continue };
+        let mut next = Vec::new();
+        for (path, value) in found {
+            if &**key == "*" {
+                let items = value.as_array().into_iter().flatten().enumerate();
+                next.extend(items.map(|(index, item)| (path.index(index), item)));
+            } else {
+                next.push((path.key(key.clone()), &value[&**key]));
+            }
+        }
+        found = next;
+    }
+    found.retain(|(_, value)| !value.is_null());
+    found
+}
+
+/// The path that a pattern has in the same elements as `other`.
+fn beside(pattern: &str, other: &Path) -> Path {
+    let mut path = Path::root();
+    for (depth, segment) in parsed(pattern).segments().iter().enumerate() {
+        match (segment, other.segments().get(depth)) {
+            (Segment::Key(key), Some(index)) if &**key == "*" => path.push(index.clone()),
+            _ => path.push(segment.clone()),
+        }
+    }
+    path
 }

@@ -1,8 +1,7 @@
 //! Orders the objects of a database by the names in their SQL, where no reference can stand: a default that calls a
 //! function, a function that reads a table, or a grant on a column's sequence.
 
-use super::patterns::{beside, select};
-use super::{Linkable, Linker};
+use super::{Linkable, Linker, beside, select};
 use formwork_core_model::{ExtractFact, Json, PluginHints, SqlFact};
 use std::collections::HashMap;
 

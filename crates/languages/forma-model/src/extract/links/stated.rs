@@ -1,7 +1,6 @@
 //! Finds the references that need no guess: to an object's parent, and those that hints state, such as a foreign key's.
 
-use super::patterns::{beside, select};
-use super::{LinkContext, Linkable, Linker, Outline};
+use super::{LinkContext, Linkable, Linker, Outline, beside, select};
 use crate::extract::{ObservedLeaf, Parents};
 use crate::references::path as parsed;
 use formwork_core_model::{ExtractFact, Json, Parent, Path, Ref, RefPath, StatedLink, TypeName};
