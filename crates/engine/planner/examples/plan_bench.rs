@@ -202,6 +202,7 @@ fn time(case: &Case, runs: u32) -> (Duration, Plan) {
         known: &BTreeMap::new(),
         going: &BTreeSet::new(),
         released: &BTreeSet::new(),
+        skips: &formwork_planner::Skips::default(),
         moves: &formwork_planner::MoveFacts::default(),
         observations: &case.observations,
         imports: &BTreeMap::new(),

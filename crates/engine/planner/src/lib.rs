@@ -65,6 +65,9 @@ pub use opinion::{
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
+    KeptDrift, ResourceKey, RowSkip, SkipReason, Skips, dropped_rows, key_of_row, with_dependents,
+};
+pub use planning::{
     RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, is_placeholder,
     name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object, replaced_in_group,
     request_replacement,

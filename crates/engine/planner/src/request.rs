@@ -1,6 +1,6 @@
 //! The planner's inputs and outputs.
 
-use crate::{MoveFacts, Opinions, Question};
+use crate::{MoveFacts, Opinions, Question, Skips};
 use formwork_core_model::{
     Catalog, Certainty, Desired, Diagnostics, Handover, InstanceKey, Json, NativeId, Object, Observation,
     OperationKind, Plan, PluginHints, Ref, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId,
@@ -25,6 +25,8 @@ pub struct PlanRequest<'a> {
     pub going: &'a BTreeSet<RowId>,
     /// Rows that only leave the state because the request gives them up. Unlike retained ones, they keep nothing that they use.
     pub released: &'a BTreeSet<RowId>,
+    /// The resources and rows that the plan leaves out, which the caller has taken out of the other fields.
+    pub skips: &'a Skips,
     /// Which rows may move to another stack or target.
     pub moves: &'a MoveFacts,
     /// The results of reading the rows' objects.
@@ -161,6 +163,9 @@ pub struct PlanOutput {
     pub watched: Vec<(Ref, WatchedValue)>,
     /// The reports in the answers that the plan relies on, by row.
     pub reports: Vec<(formwork_core_model::RowRef, crate::Report)>,
+    /// The rows whose [drift](crate::RowSkip::Drifted) cannot be kept: the plan changes them, or its changes refer to their
+    /// deleted objects or drifted values.
+    pub needed_drift: BTreeSet<RowId>,
 }
 
 /// The value that a reference will have once a plan has run.

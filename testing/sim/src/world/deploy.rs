@@ -93,6 +93,7 @@ impl World {
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
             released: &BTreeSet::new(),
+            skips: &formwork_planner::Skips::default(),
             moves: &formwork_planner::MoveFacts::default(),
             observations: &observations,
             imports: &BTreeMap::new(),

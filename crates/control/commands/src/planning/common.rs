@@ -5,7 +5,7 @@ use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consultation;
 use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
-use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, plan};
+use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::types::catalog::TypeCatalog;
@@ -21,6 +21,7 @@ pub(crate) fn request_from_rows<'a>(
 ) -> PlanRequest<'a> {
     static NO_STACKS: KnownStacks = KnownStacks::new();
     static NO_ROWS: BTreeSet<RowId> = BTreeSet::new();
+    static NO_SKIPS: LazyLock<Skips> = LazyLock::new(Skips::default);
     static NO_MOVES: LazyLock<MoveFacts> = LazyLock::new(MoveFacts::default);
     static NO_OBSERVATIONS: BTreeMap<RowId, Observation> = BTreeMap::new();
     static NO_IMPORTS: Imports = Imports::new();
@@ -31,6 +32,7 @@ pub(crate) fn request_from_rows<'a>(
         known: &NO_STACKS,
         going: &NO_ROWS,
         released: &NO_ROWS,
+        skips: &NO_SKIPS,
         moves: &NO_MOVES,
         observations: &NO_OBSERVATIONS,
         imports: &NO_IMPORTS,

@@ -16,7 +16,7 @@ use formwork_core_model::{
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, FreshPrivate, ScopeRecord, Share, Standing};
-use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanRequest, possible_moves};
+use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanRequest, Skips, possible_moves};
 use formwork_plugin::Scope;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +79,7 @@ impl Observer {
                 known,
                 going: &BTreeSet::new(),
                 released: &BTreeSet::new(),
+                skips: &Skips::default(),
                 moves: &state.facts,
                 observations: &BTreeMap::new(),
                 imports: &Imports::new(),

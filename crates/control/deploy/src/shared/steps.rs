@@ -1,10 +1,9 @@
 //! Facts about the steps of a plan.
 
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{Action, InputLeaf, Label, Plan, StackId, Step, TypeName};
+use formwork_core_model::{Action, InputLeaf, Plan, StackId, Step};
 
-/// The stack, type and label of a resource.
-pub type ResourceKey = (StackId, TypeName, Label);
+pub use formwork_planner::ResourceKey;
 
 /// The resource that a step is for.
 pub fn key_of(step: &Step) -> ResourceKey {

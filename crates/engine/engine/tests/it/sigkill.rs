@@ -235,6 +235,7 @@ impl Host {
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
             released: &BTreeSet::new(),
+            skips: &formwork_planner::Skips::default(),
             moves: &formwork_planner::MoveFacts::default(),
             observations: &observations,
             imports: &BTreeMap::new(),

@@ -90,6 +90,7 @@ pub(crate) fn make(
     };
     add_hooks(&world, &mut plan, &consultation.announced_hooks());
     Ok(PlanOutput {
+        needed_drift: world.needed_drift(&plan),
         plan,
         secrets: slots.secrets,
         handover: consultation.handover(),

@@ -11,6 +11,7 @@ mod nested_hints;
 mod new_labels;
 mod properties;
 mod readings;
+mod skips;
 mod stack_order;
 mod stacks;
 mod tiers;

@@ -51,6 +51,7 @@ pub fn follow_up(request: &Request, rows: Vec<Row>) -> Request {
         desired: request.desired.clone(),
         rows,
         going: request.going.clone(),
+        skips: request.skips.clone(),
         moves: request.moves.clone(),
         observations,
         imports: BTreeMap::new(),

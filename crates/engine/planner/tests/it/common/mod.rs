@@ -10,7 +10,7 @@ pub mod table;
 use formwork_core_model::{
     Desired, Diagnostics, InstanceKey, Observation, OperationKind, PluginHints, Row, RowId,
 };
-use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, check, plan};
+use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, Skips, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 static NO_ROWS: BTreeSet<RowId> = BTreeSet::new();
@@ -26,6 +26,7 @@ pub struct Request {
     pub desired: Desired,
     pub rows: Vec<Row>,
     pub going: BTreeSet<RowId>,
+    pub skips: Skips,
     pub moves: MoveFacts,
     pub observations: BTreeMap<RowId, Observation>,
     pub imports: Imports,
@@ -33,26 +34,30 @@ pub struct Request {
 }
 
 impl Request {
-    /// The plan, checked by the plan checker.
-    pub fn plan(&self) -> Result<PlanOutput, Diagnostics> {
-        let catalog = catalog::TestCatalog::new();
-        let key = key();
-        let planning = plan(&PlanRequest {
+    /// Calls a function of the planner with this request.
+    pub fn with<T>(&self, call: impl FnOnce(&PlanRequest<'_>) -> T) -> T {
+        call(&PlanRequest {
             kind: self.kind,
             desired: &self.desired,
             rows: &self.rows,
             known: &BTreeMap::new(),
             going: &self.going,
             released: &NO_ROWS,
+            skips: &self.skips,
             moves: &self.moves,
             observations: &self.observations,
             imports: &self.imports,
-            catalog: &catalog,
+            catalog: &catalog::TestCatalog::new(),
             hints: &PluginHints::default(),
-            key: &key,
+            key: &key(),
             incomplete: self.incomplete,
             watched: &[],
-        })?;
+        })
+    }
+
+    /// The plan, checked by the plan checker.
+    pub fn plan(&self) -> Result<PlanOutput, Diagnostics> {
+        let planning = self.with(plan)?;
         assert_eq!(check(&planning.plan), Ok(()), "the checker accepts every plan");
         Ok(planning)
     }

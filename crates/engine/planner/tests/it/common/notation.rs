@@ -10,7 +10,7 @@ use formwork_core_model::{
     ResourceDesired, Row, RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey,
     Stored, StoredLeaf, TargetRev, Timestamp, Tree, digest_of,
 };
-use formwork_planner::{Import, ImportKey, Imports, MoveFacts};
+use formwork_planner::{Import, ImportKey, Imports, MoveFacts, Skips};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -134,6 +134,7 @@ impl Written {
             desired,
             rows,
             going,
+            skips: Skips::default(),
             moves: MoveFacts::default(),
             observations,
             imports,
