@@ -30,6 +30,23 @@ pub enum InputLeaf {
     Kept(Digest),
 }
 
+impl InputLeaf {
+    /// Visits its references, in order.
+    pub fn for_each_ref(&self, visit: &mut dyn FnMut(&BoundRef)) {
+        match self {
+            Self::Ref(bound) => visit(bound),
+            Self::Template(parts) | Self::Formula(_, parts) => {
+                for part in parts {
+                    if let InputPart::Ref(bound) = part {
+                        visit(bound);
+                    }
+                }
+            }
+            Self::Secret { .. } | Self::Kept(_) => {}
+        }
+    }
+}
+
 impl Leaf for InputLeaf {}
 
 /// A piece of a template, or an operand of a formula.

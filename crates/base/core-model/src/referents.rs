@@ -1,6 +1,6 @@
 //! Binds the references in a row to the ids of other rows, which no rename or move changes.
 
-use crate::{BoundRef, InputLeaf, InputPart, RefTarget, Row, RowId, Step};
+use crate::{BoundRef, RefTarget, Row, RowId, Step};
 
 impl Row {
     /// The row that one of its references meant when it was sent, if that is recorded.
@@ -18,17 +18,7 @@ impl Row {
                 self.referents.insert(name, id.clone());
             }
         };
-        inputs.for_each_leaf(&mut |_, leaf| match leaf {
-            InputLeaf::Ref(bound) => bind(bound),
-            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-                for part in parts {
-                    if let InputPart::Ref(bound) = part {
-                        bind(bound);
-                    }
-                }
-            }
-            InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
-        });
+        inputs.for_each_leaf(&mut |_, leaf| leaf.for_each_ref(&mut bind));
     }
 }
 

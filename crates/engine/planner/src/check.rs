@@ -3,7 +3,7 @@
 //! The steps of a stack run in waves: deletes wait for all creates and updates.
 
 use formwork_core_model::{
-    Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, InputLeaf, InputPart, Inputs, OnFailure,
+    Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, Inputs, OnFailure,
     Plan, PlannedStack, RowRef, StackId, Step, StepId, Undo,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -324,15 +324,7 @@ impl<'p> Checker<'p> {
                 || matches!(&reference.row, RowRef::Existing(id) if !self.existing.contains(id))
                 || self.is_only_cleaned(&reference.row);
         };
-        inputs.for_each_leaf(&mut |_, leaf| match leaf {
-            InputLeaf::Ref(reference) => check_ref(reference),
-            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts.iter().for_each(|part| {
-                if let InputPart::Ref(reference) = part {
-                    check_ref(reference);
-                }
-            }),
-            InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
-        });
+        inputs.for_each_leaf(&mut |_, leaf| leaf.for_each_ref(&mut check_ref));
         bound
     }
 

@@ -1,6 +1,7 @@
 //! Questions to providers and their answers. The planner never calls a provider: it returns its questions,
 //! and is run again with the answers.
 
+use crate::Skips;
 use crate::change::{View, hint, is_private};
 use formwork_core_model::group::CodeChange;
 use formwork_core_model::{
@@ -38,6 +39,13 @@ pub struct Opinions {
     pub trusted: FxHashSet<RowId>,
     /// Whether the findings of dry runs are left to the calls. A dry run cannot know that it is part of a restore.
     pub ignores_dry_runs: bool,
+}
+
+impl Opinions {
+    /// Whether a row is [trusted](Self::trusted), or is treated so because its drift is kept.
+    pub fn trusts(&self, row: &RowId, skips: &Skips) -> bool {
+        self.trusted.contains(row) || skips.drift(row).is_some()
+    }
 }
 
 /// A question to a provider about one resource.

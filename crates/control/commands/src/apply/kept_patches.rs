@@ -47,7 +47,7 @@ pub(super) async fn keep(
         }
         if missing.is_deleted() && missing.mark.is_created {
             input.observed.remove(&missing.row.id);
-            input.exclusion.add(missing.row.clone());
+            input.skips.hide(missing.row);
         } else if declare(&missing, &mut input.desired).is_none() {
             continue;
         }
@@ -58,9 +58,7 @@ pub(super) async fn keep(
         let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Selection"]), message);
         warnings.push(warning.hint("`formwork drift` shows the change"));
     }
-    if forma.selection.keep_drift {
-        input.exclusion.set_aside(&mut input.rows);
-    }
+    input.skips.remove_hidden(&mut input.rows);
     warnings
 }
 

@@ -4,45 +4,13 @@ use super::ApplyForma;
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
 use crate::records::stacks::{NamedStack, known_stack};
-use formwork_core_model::{Diagnostic, Mode, RowId, StackKey, is_target_stack};
+use formwork_core_model::{Mode, StackKey};
 use formwork_deploy::authorise::{Clearance, Effect};
 use formwork_forma_model::stack_id;
 use formwork_services::error::ControlError;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 impl ApplyPlanner {
-    /// Rejects the inferred move of a secret that a stack outside the forma uses. That stack's next apply may give the new
-    /// label to another account.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED`; the store fails.
-    pub(crate) async fn check_no_users_elsewhere(
-        &self,
-        input: &FormaPlanInput,
-        moved_secrets: BTreeMap<RowId, Diagnostic>,
-    ) -> Result<(), ControlError> {
-        let mut doubts = Vec::new();
-        for (id, doubt) in moved_secrets {
-            let Some(secret) = self.services.reader.row(&id).await? else { continue };
-            let mut is_used = false;
-            for (referrer, referred) in &self.services.reader.inbound(&secret.stack).await? {
-                if *referred == id
-                    && let Some(user) = self.services.reader.row(referrer).await?
-                {
-                    let is_own = input.scope.stacks.contains(&user.stack) || is_target_stack(&user.stack);
-                    is_used |= !is_own && user.takes_secret_of(&id);
-                }
-            }
-            if is_used {
-                doubts.push(doubt);
-            }
-        }
-        if doubts.is_empty() {
-            return Ok(());
-        }
-        Err(ControlError::validation("A new label is in doubt.").with_diagnostics(doubts))
-    }
-
     /// Records the allowed moves in `input`. A row may leave a stack that has no resources in the forma only if the
     /// forma declares that stack, or an alias names it.
     ///

@@ -258,7 +258,7 @@ impl ApplyPlanner {
         self.allow_moves(clearance, request, stacks, &mut input).await?;
         warnings.extend(stack_alias::check_origins(request, renames)?);
         add_renames(&self.services, renames, stacks, &mut input).await?;
-        warnings.extend(self.exclude(&request.forma, &mut input).await?);
+        warnings.extend(self.planner.exclude(&request.forma, &mut input).await?);
         self.former_rows.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         findings.replacements = still_replaced(findings.replacements, &input.desired);
@@ -351,7 +351,7 @@ impl ApplyPlanner {
         }
         if plan.steps.iter().any(|step| matches!(step.action, Action::Rename { .. })) {
             let secrets = formwork_planner::decide_new_labels(&input.request(&self.planner)).moved_secrets;
-            self.check_no_users_elsewhere(input, secrets).await?;
+            self.planner.check_no_users_elsewhere(input, secrets).await?;
         }
         crate::planning::lookups::checks::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;

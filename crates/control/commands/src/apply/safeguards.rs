@@ -111,7 +111,7 @@ pub(crate) fn extend_gained(
             .filter(|resource| resource.stack == *label)
             .map(|resource| ((&resource.type_name, &resource.label), resource.safeguards))
             .collect();
-        for row in input.exclusion.rows().filter(|row| row.stack == stack.id && row.is_live()) {
+        for row in input.skips.hidden_rows().filter(|row| row.stack == stack.id && row.is_live()) {
             let flags = declared.get(&(&row.type_name, &row.label)).copied().unwrap_or_default();
             let stored = row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
             let policy = stricter(stored, flags.or(gained).policy());

@@ -7,7 +7,7 @@
 //! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
 use super::checks::CommandChecks;
-use super::kept_drift::KeptDrift;
+use super::skips::report_kept_drift;
 use super::local_files::LocalFiles;
 use super::options::{Dependents, PlanOptions};
 use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
@@ -40,7 +40,8 @@ pub struct PlannedState {
 pub(crate) struct OpenPlan {
     pub(crate) input: FormaPlanInput,
     options: PlanOptions,
-    kept: KeptDrift,
+    /// The warnings about the drifted objects that calls leave out.
+    kept: Vec<Diagnostic>,
     stage: Stage,
 }
 
@@ -58,7 +59,7 @@ impl FormaPlanner {
         Box::pin(async move {
             let mut open = self.begin_plan(clearance, input, options).await?;
             let first = if open.options.is_unattended {
-                Box::pin(self.plan_restorable(clearance, &mut open.input)).await?
+                Box::pin(self.plan_unattended(clearance, &mut open.input)).await?
             } else {
                 self.consulted_plan(clearance, &mut open.input).await?
             };
@@ -86,7 +87,7 @@ impl FormaPlanner {
         }
         let kept = match options.keeps_drift_except.take() {
             Some(forced) => Box::pin(self.keep_drift(clearance, &options.forma, forced, &mut input)).await?,
-            None => KeptDrift::default(),
+            None => Vec::new(),
         };
         Ok(OpenPlan { input, options, kept, stage })
     }
@@ -102,7 +103,7 @@ impl FormaPlanner {
         if options.dependents != Dependents::Stay {
             output = self.with_cascade(clearance, &mut input, output, options.on_failure).await?;
         }
-        output.warnings.extend(kept.into_warnings(&output.plan)?);
+        report_kept_drift(&input.skips, kept, &mut output)?;
         self.check_accepted(clearance, &input.desired, &output.plan).await?;
         let consent = forced::consent(&options, &output.plan)?;
         Ok(PlannedState { input, output, consent, options })
@@ -121,7 +122,7 @@ impl FormaPlanner {
         let PlannedState { mut input, mut output, consent, options } = planned;
         let _stage = Stage::for_desired("prepare", &input.desired);
         // The guards must see the excluded rows too.
-        input.rows.extend(input.exclusion.into_rows());
+        input.rows.extend(input.skips.hidden_rows().cloned());
         let marked = takeovers::marked_rows(&*self.services.reader, &output.plan, &input.rows).await?;
         takeovers::put_back(&mut output.plan, &input.rows, &self.services.catalog, &|row| {
             options.puts_back || marked.contains(row)
@@ -168,11 +169,11 @@ impl FormaPlanner {
         mut output: PlanOutput,
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
-        input.exclusion.check_unaffected(&output.plan)?;
+        input.skips.check_unaffected(&output.plan).map_err(ControlError::validation)?;
         while self.extend(clearance, input, &output.plan, on_failure).await? {
             self.load(clearance, input).await?;
             output = self.consulted_plan(clearance, input).await?;
-            input.exclusion.check_unaffected(&output.plan)?;
+            input.skips.check_unaffected(&output.plan).map_err(ControlError::validation)?;
         }
         let unrepaired = self.unrepaired_dependents(clearance, &input.rows, &output.plan).await?;
         output.warnings.extend(unrepaired);

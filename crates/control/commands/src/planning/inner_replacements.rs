@@ -85,7 +85,7 @@ impl<'a> InnerReplacements<'a> {
         services: &Services,
         input: &FormaPlanInput,
     ) -> Result<(), ControlError> {
-        for row in input.exclusion.rows() {
+        for row in input.skips.hidden_rows() {
             if let Some(step) = self.affecting(services, row).await? {
                 return Err(ControlError::validation(format!(
                     "Cannot exclude `{}`: it depends on an object in `{}`, which the plan replaces. Exclude both, or neither.",

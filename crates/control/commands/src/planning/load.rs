@@ -62,7 +62,7 @@ impl FormaPlanner {
                 may_change
                     && self.pipeline.locator.can_be_read(row)
                     && !reaped.hides(row)
-                    && !input.exclusion.unread.contains(&row.id)
+                    && !input.skips.rows.contains_key(&row.id)
                     && !input.observed.contains_key(&row.id)
             };
             let candidates = rows.iter().filter(to_see).collect();
@@ -101,7 +101,7 @@ impl FormaPlanner {
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
         input.sources.check_unchanged(&rows)?;
-        input.exclusion.set_aside(&mut rows);
+        input.skips.remove_hidden(&mut rows);
         if let Some(view) = &input.view {
             view.adjust(&mut rows);
         }

@@ -11,11 +11,9 @@ pub(crate) mod declared_roots;
 mod deletion;
 pub(crate) mod desired_state;
 pub(crate) mod drift;
-mod exclusion;
 pub(crate) mod forced;
 pub(crate) mod generators;
 mod inner_replacements;
-mod kept_drift;
 mod kept_objects;
 pub(crate) mod left_behind;
 mod load;
@@ -26,12 +24,12 @@ pub(crate) mod notes;
 pub(crate) mod object_requests;
 pub(crate) mod only;
 pub mod options;
-mod restorable;
 pub(crate) mod row_view;
 pub(crate) mod safeguards;
 pub(crate) mod secret_settings;
 pub(crate) mod selection;
 pub(crate) mod shared_targets;
+mod skips;
 mod source_rows;
 pub(crate) mod stored_credentials;
 pub(crate) mod stored_variables;
@@ -41,7 +39,6 @@ pub(crate) mod validate;
 
 use cascade::Cascade;
 use common::request_from_rows;
-use exclusion::Exclusion;
 use formwork_core_model::{
     Desired, Observation, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
 };
@@ -51,7 +48,7 @@ use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_forma_model::stack_id;
-use formwork_planner::{Imports, KnownStacks, PlanRequest};
+use formwork_planner::{Imports, KnownStacks, PlanRequest, Skips};
 use formwork_services::services::Services;
 use generators::Rotations;
 use source_rows::SourceRows;
@@ -68,7 +65,7 @@ pub struct FormaPlanInput {
     pub cascade: Cascade,
     pub relocations: Relocations,
     pub consultation: Consultation,
-    pub exclusion: Exclusion,
+    pub skips: Skips,
     pub rotations: Rotations,
     /// The stacks and targets that the request names.
     pub scope: RequestScope,
@@ -92,7 +89,7 @@ impl FormaPlanInput {
             cascade: Cascade::default(),
             relocations: Relocations::default(),
             consultation: Consultation::default(),
-            exclusion: Exclusion::default(),
+            skips: Skips::default(),
             rotations: Rotations::default(),
             scope: RequestScope::default(),
             sources: SourceRows::default(),
@@ -108,6 +105,7 @@ impl FormaPlanInput {
             known: &self.known,
             going: &self.cascade.going,
             released: &self.released,
+            skips: &self.skips,
             moves: &self.relocations.facts,
             observations: &self.observed,
             imports: &self.imports,

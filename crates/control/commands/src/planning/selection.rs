@@ -64,11 +64,6 @@ pub(crate) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &
     });
 }
 
-/// Dependencies as a list of references.
-pub(crate) fn as_references(dependencies: impl Iterator<Item = RefTarget>) -> Expr {
-    Expr::array(dependencies.map(|on| Expr::Leaf(ExprLeaf::Ref(Ref::to(on)))).collect())
-}
-
 /// The part of a forma that `--only` selects: the named resources, those of `--replace`, the calls that import an object,
 /// and the resources and targets that they depend on. It declares no stack, policy or output, so these stay as they are. `None`
 /// without `--only`.
@@ -100,7 +95,9 @@ pub(crate) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
         let resource = &forma.resources[at];
         let mut found = Vec::new();
         referred(&resource.properties, &mut found);
-        referred(&as_references(resource.lifecycle.depends_on.iter().cloned()), &mut found);
+        for on in &resource.lifecycle.depends_on {
+            referred(&Expr::Leaf(ExprLeaf::Ref(Ref::to(on.clone()))), &mut found);
+        }
         if targets.insert(&resource.target) {
             let target = forma.targets.iter().filter(|target| target.label == resource.target);
             target.for_each(|target| referred(&target.config, &mut found));

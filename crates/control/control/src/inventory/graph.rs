@@ -6,7 +6,7 @@ use formwork_access::authorise;
 use formwork_access::projects::check_project_exists;
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
 use formwork_core_model::{
-    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
+    Action, Desired, EdgeKind, Mode, OnFailure, Plan, ProjectId, RefTarget,
     Row, RowRef, Step, StepId, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Purpose;
@@ -223,32 +223,18 @@ fn references(
     let schema = plan.types.get(&step.type_name).map(|pinned| &pinned.schema);
     inputs.for_each_leaf(&mut |path, leaf| {
         let kind = schema.map_or(EdgeKind::Dependency, |schema| schema.edge_kind(path));
-        for_each_reference(leaf, &mut |reference| {
+        leaf.for_each_ref(&mut |reference| {
             found.extend(index_of_row.get(&reference.row).map(|to| (*to, kind.into())));
         });
     });
     found
 }
 
-fn for_each_reference(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
-    match leaf {
-        InputLeaf::Ref(reference) => visit(reference),
-        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let InputPart::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use formwork_core_model::{
-        Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref, RefPath, Schema, Tree,
+        BoundRef, InputLeaf, InputPart, Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref, RefPath, Schema, Tree,
         TypeCapabilities, Visibility,
     };
     use serde_json::json;

@@ -8,8 +8,8 @@ use super::matching::UncheckedMove;
 use super::request_index::{Referent, RequestIndex};
 use crate::PlanRequest;
 use formwork_core_model::{
-    Action, BoundRef, Diagnostic, Diagnostics, InputLeaf, InputPart, Json, Label, Observation, Path, Plan,
-    RefPath, RefTarget, Row, RowId, RowRef, Segment, StackId, TARGET_TYPE, TypeName, is_target_stack, same,
+    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Path, Plan,
+    RefPath, RefTarget, Row, RowId, RowRef, StackId, TARGET_TYPE, TypeName, is_target_stack, same,
     target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,6 +68,26 @@ impl Skips {
         self.resources.get(key).is_some_and(|reason| !matches!(reason, SkipReason::Objects(_)))
     }
 
+    /// Marks rows as [unread](RowSkip::Unread).
+    pub fn leave_unread(&mut self, rows: impl Iterator<Item = RowId>) {
+        self.rows.extend(rows.map(|row| (row, RowSkip::Unread)));
+    }
+
+    /// Undoes that for one row. Returns whether it was unread.
+    pub fn read_after_all(&mut self, row: &RowId) -> bool {
+        matches!(self.rows.get(row), Some(RowSkip::Unread)) && self.rows.remove(row).is_some()
+    }
+
+    /// Marks a row as [hidden](RowSkip::Hidden).
+    pub fn hide(&mut self, row: &Row) {
+        self.rows.insert(row.id.clone(), RowSkip::Hidden(Box::new(row.clone())));
+    }
+
+    /// Removes the hidden rows from loaded ones.
+    pub fn remove_hidden(&self, rows: &mut Vec<Row>) {
+        rows.retain(|row| !matches!(self.rows.get(&row.id), Some(RowSkip::Hidden(_))));
+    }
+
     /// The rows that are [hidden](RowSkip::Hidden).
     pub fn hidden_rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values().filter_map(|skip| match skip {
@@ -81,7 +101,8 @@ impl Skips {
         self.rows.keys().filter_map(|row| Some((row, self.drift(row)?)))
     }
 
-    fn drift(&self, row: &RowId) -> Option<&KeptDrift> {
+    /// The drift that is kept of a row.
+    pub(crate) fn drift(&self, row: &RowId) -> Option<&KeptDrift> {
         match self.rows.get(row)? {
             RowSkip::Drifted(kept) => Some(kept),
             RowSkip::Unread | RowSkip::Hidden(_) => None,
@@ -145,7 +166,7 @@ pub fn with_dependents(request: &PlanRequest<'_>) -> Result<Skips, String> {
     let owners = index.owners();
     index.check_no_possible_rename(&owners, &skips)?;
     for row in index.rows_to_hide(&owners, &skips) {
-        skips.rows.insert(row.id.clone(), RowSkip::Hidden(Box::new(row.clone())));
+        skips.hide(row);
     }
     Ok(skips)
 }
@@ -294,16 +315,8 @@ impl<'a> RequestIndex<'a> {
             if matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Read)
                 && let Some(inputs) = &step.inputs
             {
-                inputs.for_each_leaf(&mut |_, leaf| match leaf {
-                    InputLeaf::Ref(bound) => needed.extend(self.stale_row(bound)),
-                    InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-                        for part in parts {
-                            if let InputPart::Ref(bound) = part {
-                                needed.extend(self.stale_row(bound));
-                            }
-                        }
-                    }
-                    InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
+                inputs.for_each_leaf(&mut |_, leaf| {
+                    leaf.for_each_ref(&mut |bound| needed.extend(self.stale_row(bound)));
                 });
             }
         }
@@ -323,15 +336,8 @@ impl<'a> RequestIndex<'a> {
         };
         let object = self.request.rows[*self.row_index.get(row)?].current.as_ref()?;
         let (echo, live) = (object.echo.comparable(), properties.comparable());
-        let was = path.segments().iter().try_fold(&echo, child).unwrap_or(&Json::Null);
-        let is = path.segments().iter().try_fold(&live, child).unwrap_or(&Json::Null);
+        let was = path.get(&echo).unwrap_or(&Json::Null);
+        let is = path.get(&live).unwrap_or(&Json::Null);
         (!same(was, is)).then(|| row.clone())
-    }
-}
-
-fn child<'v>(value: &'v Json, segment: &Segment) -> Option<&'v Json> {
-    match segment {
-        Segment::Key(key) if !value.is_array() => value.get(&**key),
-        _ => value.get(segment.position()?),
     }
 }

@@ -42,7 +42,7 @@ fn edit(before: &str, after: &str) -> Request {
 fn skip(request: &mut Request, label: &str, reason: SkipReason) {
     request.skips.resources.insert(("stack-1".into(), "chosen".into(), label.into()), reason);
     let skips = request.with(with_dependents).expect("no rename is in doubt");
-    request.rows.retain(|row| !skips.rows.contains_key(&row.id));
+    skips.remove_hidden(&mut request.rows);
     request.desired.stacks[0]
         .resources
         .retain(|resource| !skips.has(&("stack-1".into(), resource.type_name.clone(), resource.label.clone())));

@@ -44,7 +44,7 @@ pub(crate) async fn new_followers(
     let readers = input.rotations.readers.values().flatten();
     sources.extend(readers.filter(|reader| reader.is_linked).map(|reader| reader.row.id.clone()));
     let mut followers = with_users(&planner.services, &plan.project, sources).await?;
-    if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
+    if let Some(row) = input.skips.hidden_rows().find(|row| followers.contains_key(&row.id)) {
         return Err(ControlError::validation(format!(
             "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
             row.label

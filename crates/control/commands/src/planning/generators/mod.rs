@@ -32,7 +32,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
-use formwork_planner::{PlanOutput, matched_rows};
+use formwork_planner::{PlanOutput, key_of_row, matched_rows};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::generator_type::Settings;
@@ -192,10 +192,6 @@ fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, 
     let full = resource.properties_path.join(path);
     let place = desired.source_map.place(&full);
     (full, place)
-}
-
-fn key_of_row(row: &Row) -> ResourceKey {
-    (row.stack.clone(), row.type_name.clone(), row.label.clone())
 }
 
 fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {

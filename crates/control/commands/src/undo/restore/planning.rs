@@ -271,8 +271,7 @@ impl Restorer {
         }
         let (rows, _) = self.planner.stored_rows(&input).await?;
         // Read only the objects that the restore changes.
-        input.exclusion.unread =
-            rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)).collect();
+        input.skips.leave_unread(rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)));
         input.view = Some(view);
         self.planner.load(clearance, &mut input).await?;
         survey.check_all_read(&input)?;

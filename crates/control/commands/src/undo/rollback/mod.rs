@@ -245,7 +245,7 @@ impl Formae {
         input.consultation.is_approved = request.options.review_id.is_some();
         input.consultation.has_applied_inputs = true;
         input.consultation.postpone_roots();
-        input.exclusion.unread = excluded.iter().cloned().chain(left.rows()).collect();
+        input.skips.leave_unread(excluded.iter().cloned().chain(left.rows()));
         input.released.clone_from(released);
         input.relocations.facts.is_from_history = true;
         input.scope.stacks.insert(stack.id.clone());
@@ -333,7 +333,7 @@ impl Formae {
             check_not_replaced(&planning.plan, excluded)?;
             let mut must_read = false;
             for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
-                must_read |= step.row.existing().is_some_and(|row| input.exclusion.unread.remove(row));
+                must_read |= step.row.existing().is_some_and(|row| input.skips.read_after_all(row));
             }
             if !must_read {
                 return Ok(planning);

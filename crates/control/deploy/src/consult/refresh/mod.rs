@@ -40,8 +40,6 @@ pub struct DeferredReads {
     pub forces_all: bool,
     /// The rows that [`Refresh::All`] would have read by now.
     pub(crate) rows: BTreeSet<RowId>,
-    /// The rows whose drift the request keeps. They stay trusted, whatever refers to them.
-    kept: BTreeSet<RowId>,
     pub(crate) logs: BTreeMap<StackId, ReadLog>,
     /// The roots that are yet to be read; `None` if none is postponed.
     postponed: Option<BTreeSet<RowId>>,
@@ -76,18 +74,6 @@ impl Consultation {
             return None;
         }
         self.deferred.postponed.clone().filter(|rows| !rows.is_empty())
-    }
-
-    /// Plans a drifted row from its stored state, so that only an edit gives it a change.
-    pub fn keep_drift(&mut self, row: &RowId) {
-        self.deferred.kept.insert(row.clone());
-        self.opinions.trusted.insert(row.clone());
-    }
-
-    /// Undoes [`keep_drift`](Self::keep_drift).
-    pub fn stop_keeping_drift(&mut self, row: &RowId) {
-        self.deferred.kept.remove(row);
-        self.opinions.trusted.remove(row);
     }
 
     /// Whether a later round may still read an object.
@@ -147,7 +133,7 @@ impl Consultant {
             return Ok(candidates.into_iter().cloned().collect());
         }
         deferred.rows.clear();
-        opinions.trusted.retain(|row| deferred.kept.contains(row));
+        opinions.trusted.clear();
         let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();
         let displaced = self.displaced_rows(&targets).await?;
         let mut bases = BTreeMap::new();

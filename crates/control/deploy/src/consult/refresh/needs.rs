@@ -32,7 +32,7 @@ impl Consultation {
         result: &Result<PlanOutput, Diagnostics>,
         questions: &mut Vec<Question>,
     ) -> NextStep {
-        if self.opinions.trusted.is_empty() {
+        if self.opinions.trusted.is_empty() && request.skips.kept_drift().next().is_none() {
             return NextStep::Ask;
         }
         let mut needs = NeededRows::new(request);
@@ -50,7 +50,7 @@ impl Consultation {
             // A question about a trusted row, or about a new object, means a change: read the row and its references.
             for question in questions.iter() {
                 let row = question.properties.row.as_ref();
-                let is_edited = row.is_some_and(|row| self.opinions.trusted.contains(row));
+                let is_edited = row.is_some_and(|row| self.opinions.trusts(row, request.skips));
                 if is_edited || question.object.is_none() {
                     needs.rows.extend(row);
                     needs.add_referred(question.dependencies.iter());
@@ -62,9 +62,8 @@ impl Consultation {
                 Err(_) => {}
             }
         }
-        let trusted = needs.rows.into_iter().filter(|row| self.opinions.trusted.contains(*row));
         let wanted: BTreeSet<RowId> =
-            trusted.filter(|row| !self.deferred.kept.contains(*row)).cloned().collect();
+            needs.rows.into_iter().filter(|row| self.opinions.trusted.contains(*row)).cloned().collect();
         if wanted.is_empty() { NextStep::Ask } else { NextStep::Read(wanted) }
     }
 }

@@ -302,7 +302,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         properties: &DeclaredProperties<'_>,
         sent: &Stored,
     ) -> bool {
-        if !case.row.is_some_and(|row| self.opinions.trusted.contains(&row.id)) {
+        if !case.row.is_some_and(|row| self.opinions.trusts(&row.id, self.world.request.skips)) {
             return false;
         }
         let is_literal = case.resource().properties.as_plain().is_some();
