@@ -3,8 +3,8 @@
 //! The steps of a stack run in waves: deletes wait for all creates and updates.
 
 use formwork_core_model::{
-    Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, Inputs, OnFailure,
-    Plan, PlannedStack, RowRef, StackId, Step, StepId, Undo,
+    Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, Inputs, OnFailure, Plan, PlannedStack,
+    RowRef, StackId, Step, StepId, Undo,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 

@@ -1,12 +1,13 @@
-//! The stacks that a forma's resources may move out of.
+//! The stacks that a forma's resources may move out of, and the rows that have moved without its knowledge.
 
 use super::ApplyForma;
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
+use crate::records::former_addresses::FormerRows;
 use crate::records::stacks::{NamedStack, known_stack};
-use formwork_core_model::{Mode, StackKey};
+use formwork_core_model::{Mode, Row, StackKey};
 use formwork_deploy::authorise::{Clearance, Effect};
-use formwork_forma_model::stack_id;
+use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
@@ -54,6 +55,38 @@ impl ApplyPlanner {
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
+        }
+        Ok(())
+    }
+
+    /// Loads the rows, and gives an alias to each declaration that has the former address of one. `forma` is the whole one.
+    pub(super) async fn load_with_former_rows(
+        &self,
+        clearance: &Clearance,
+        forma: &Forma,
+        stacks: &[NamedStack],
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        let (planner, reader) = (&*self.planner, &*self.services.reader);
+        let project = input.desired.project.clone();
+        let is_declared = &|row: &Row| {
+            forma.resources.iter().any(|resource| {
+                resource.label == row.label
+                    && resource.type_name == row.type_name
+                    && stack_id(&project, &resource.stack) == row.stack
+            })
+        };
+        let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
+        let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
+        planner.load(clearance, input).await?;
+        let former = FormerRows { reader, request: input.request(planner), is_declared };
+        // An alias may move a row to another target, which loading checks.
+        if former.before_interruptions(&recorded).await?.add_to(&mut input.desired) {
+            planner.load(clearance, input).await?;
+        }
+        let former = FormerRows { reader, request: input.request(planner), is_declared };
+        if former.by_former_labels(clearance).await?.add_to(&mut input.desired) {
+            planner.load(clearance, input).await?;
         }
         Ok(())
     }

@@ -2,7 +2,6 @@
 
 use super::adoption::Adopter;
 use super::emptying::{add_emptied, emptied_stacks, left_by_apply};
-use super::former_rows::FormerRowFinder;
 use super::patch::PatchCompleter;
 use super::stack_alias::{self, StackRename, add_renames, follow_renames, stack_renames};
 use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
@@ -110,7 +109,6 @@ pub(crate) struct ApplyPlanner {
     pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) pipeline: Arc<Pipeline>,
-    former_rows: FormerRowFinder,
     patches: PatchCompleter,
     adopter: Adopter,
     rotations: RotationFinder,
@@ -126,7 +124,6 @@ impl ApplyPlanner {
             services: services.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
-            former_rows: FormerRowFinder::new(services, planner),
             patches: PatchCompleter::new(services, planner),
             adopter: Adopter::new(services, planner, pipeline),
             rotations: RotationFinder::new(services, planner),
@@ -259,7 +256,7 @@ impl ApplyPlanner {
         warnings.extend(stack_alias::check_origins(request, renames)?);
         add_renames(&self.services, renames, stacks, &mut input).await?;
         warnings.extend(self.planner.exclude(&request.forma, &mut input).await?);
-        self.former_rows.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
+        self.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         findings.replacements = still_replaced(findings.replacements, &input.desired);
         Ok(Loaded { input, findings })

@@ -7,9 +7,9 @@
 //! [`begin_plan`](FormaPlanner::begin_plan) and [`finish_plan`](FormaPlanner::finish_plan).
 
 use super::checks::CommandChecks;
-use super::skips::report_kept_drift;
 use super::local_files::LocalFiles;
 use super::options::{Dependents, PlanOptions};
+use super::skips::report_kept_drift;
 use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
 use crate::records::misspelt_stacks::StackLabels;
 use formwork_core_model::{

@@ -180,7 +180,9 @@ impl FormaPlanner {
                 Some(Observation::Present { properties, .. }) => Some(properties),
                 _ => remains.get(&row),
             };
-            let (Some(message), Some(path)) = (drift_message(&drift, live), paths.remove(&row)) else { continue };
+            let (Some(message), Some(path)) = (drift_message(&drift, live), paths.remove(&row)) else {
+                continue;
+            };
             let Some(observation) = input.observed.remove(&row) else { continue };
             let place = input.desired.source_map.place(&path);
             let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, path, message)
@@ -220,7 +222,11 @@ fn declared(desired: &Desired) -> impl Iterator<Item = (ResourceKey, &ResourceDe
 
 /// The matches of the names of `--exclude`, whether declared or `dropped`. A resource's label wins over an address that
 /// is spelled the same.
-fn excluded(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> Result<BTreeMap<ResourceKey, SkipReason>, ControlError> {
+fn excluded(
+    forma: &Forma,
+    desired: &Desired,
+    dropped: &[&Row],
+) -> Result<BTreeMap<ResourceKey, SkipReason>, ControlError> {
     let resources = declared(desired).map(|(key, _)| key).filter(|(stack, ..)| !is_target_stack(stack));
     let keys: Vec<ResourceKey> = resources.chain(dropped.iter().copied().map(key_of_row)).collect();
     let stack_names: BTreeMap<_, &str> =
@@ -239,7 +245,9 @@ fn excluded(forma: &Forma, desired: &Desired, dropped: &[&Row]) -> Result<BTreeM
         {
             let call = &forma.resources[at];
             let key = (stack_id(&desired.project, &call.stack), call.type_name.clone(), call.label.clone());
-            if let SkipReason::Objects(addresses) = found.entry(key).or_insert(SkipReason::Objects(Vec::new())) {
+            if let SkipReason::Objects(addresses) =
+                found.entry(key).or_insert(SkipReason::Objects(Vec::new()))
+            {
                 addresses.push(address.to_string());
             }
         } else {
@@ -290,7 +298,8 @@ fn exclusion_warning(skips: &Skips) -> Diagnostic {
 /// Skips the resources that need an unavailable secret. Returns whether there were any.
 fn skip_lost_secrets(input: &mut FormaPlanInput, error: &ControlError) -> bool {
     leave_to_user(input, "that only applying its forma can restore", |resource| {
-        let mut lost = error.diagnostics.iter().filter(|found| found.code == ErrorCode::SecretUnavailableDiagnostic);
+        let mut lost =
+            error.diagnostics.iter().filter(|found| found.code == ErrorCode::SecretUnavailableDiagnostic);
         Some(&lost.find(|found| resource.path.contains(&found.path))?.message)
     })
 }
@@ -342,10 +351,12 @@ pub(super) fn report_kept_drift(
     output: &mut PlanOutput,
 ) -> Result<(), ControlError> {
     if !output.needed_drift.is_empty() {
-        let message = "A drifted resource must follow another's change. To see its drift, pass `--on-drift stop`.";
+        let message =
+            "A drifted resource must follow another's change. To see its drift, pass `--on-drift stop`.";
         return Err(ControlError::new(ErrorCode::Drifted, message));
     }
-    let mut warnings: Vec<_> = skips.kept_drift().map(|(_, kept)| kept.warning.clone()).chain(objects).collect();
+    let mut warnings: Vec<_> =
+        skips.kept_drift().map(|(_, kept)| kept.warning.clone()).chain(objects).collect();
     warnings.sort_by(|left, right| left.path.cmp(&right.path));
     output.warnings.extend(warnings);
     Ok(())

@@ -5,6 +5,7 @@ pub mod address;
 pub mod effects;
 mod formation_outputs;
 pub mod formations;
+pub mod former_addresses;
 pub mod from_rows;
 pub mod lookups;
 pub(crate) mod misspelt_stacks;

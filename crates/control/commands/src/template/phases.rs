@@ -8,6 +8,7 @@ use super::prepare::CheckedTemplate;
 use super::{Templates, kept_properties};
 use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
 use crate::records::formations::FormationRecord;
+use crate::records::former_addresses::FormerRows;
 use formwork_core_model::{
     Desired, Diagnostic, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row, RowId, Severity,
     StackKey,
@@ -18,7 +19,6 @@ use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::kept_parts::has_kept_parts;
-use formwork_deploy::shared::history::interrupted_renames::find_aliases;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
 use formwork_deploy::shared::request::Refresh;
 use formwork_deploy::shared::secrets::kept_secrecy::keep_secrecy;
@@ -275,8 +275,8 @@ impl TemplatePlanner {
             incomplete: true,
             ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
         };
-        let recorded = [&record.doc.interrupted_renames];
-        let aliases = find_aliases(&*self.services.reader, &request, &recorded, &|_| false).await?;
+        let former = FormerRows { reader: &*self.services.reader, request, is_declared: &|_| false };
+        let aliases = former.before_interruptions(&[&record.doc.interrupted_renames]).await?;
         aliases.add_to(desired);
         Ok(())
     }

@@ -6,8 +6,8 @@ use formwork_access::authorise;
 use formwork_access::projects::check_project_exists;
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
 use formwork_core_model::{
-    Action, Desired, EdgeKind, Mode, OnFailure, Plan, ProjectId, RefTarget,
-    Row, RowRef, Step, StepId, is_target_stack, target_stack,
+    Action, Desired, EdgeKind, Mode, OnFailure, Plan, ProjectId, RefTarget, Row, RowRef, Step, StepId,
+    is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
@@ -234,8 +234,8 @@ fn references(
 mod tests {
     use super::*;
     use formwork_core_model::{
-        BoundRef, InputLeaf, InputPart, Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref, RefPath, Schema, Tree,
-        TypeCapabilities, Visibility,
+        BoundRef, InputLeaf, InputPart, Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref,
+        RefPath, Schema, Tree, TypeCapabilities, Visibility,
     };
     use serde_json::json;
     use std::sync::Arc;

@@ -61,5 +61,7 @@ pub(crate) use resolve::select_part;
 pub use resource::adopted_certainty;
 pub use row_edit::{RowEdit, add_edit};
 pub use row_move::{RowMove, plan_move};
-pub use skips::{KeptDrift, ResourceKey, RowSkip, SkipReason, Skips, dropped_rows, key_of_row, with_dependents};
+pub use skips::{
+    KeptDrift, ResourceKey, RowSkip, SkipReason, Skips, dropped_rows, key_of_row, with_dependents,
+};
 pub use stack_order::{Upstreams, order_stacks};

@@ -8,9 +8,8 @@ use super::matching::UncheckedMove;
 use super::request_index::{Referent, RequestIndex};
 use crate::PlanRequest;
 use formwork_core_model::{
-    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Path, Plan,
-    RefPath, RefTarget, Row, RowId, RowRef, StackId, TARGET_TYPE, TypeName, is_target_stack, same,
-    target_stack,
+    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Path, Plan, RefPath, RefTarget, Row,
+    RowId, RowRef, StackId, TARGET_TYPE, TypeName, is_target_stack, same, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 

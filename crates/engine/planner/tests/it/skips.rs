@@ -28,7 +28,9 @@ fn edit(before: &str, after: &str) -> Request {
         if let Some(used) = used {
             properties["value"] = json!({ "$ref": used });
         }
-        resources.push(json!({ "label": text.trim_end_matches("-other"), "type": "chosen", "properties": properties }));
+        resources.push(
+            json!({ "label": text.trim_end_matches("-other"), "type": "chosen", "properties": properties }),
+        );
     }
     let observed = json!({ "drifted": { "must": 1, "fixed": "drifted", "name": "by hand" }, "gone": "gone" });
     let written: Json =
@@ -43,9 +45,9 @@ fn skip(request: &mut Request, label: &str, reason: SkipReason) {
     request.skips.resources.insert(("stack-1".into(), "chosen".into(), label.into()), reason);
     let skips = request.with(with_dependents).expect("no rename is in doubt");
     skips.remove_hidden(&mut request.rows);
-    request.desired.stacks[0]
-        .resources
-        .retain(|resource| !skips.has(&("stack-1".into(), resource.type_name.clone(), resource.label.clone())));
+    request.desired.stacks[0].resources.retain(|resource| {
+        !skips.has(&("stack-1".into(), resource.type_name.clone(), resource.label.clone()))
+    });
     request.skips = skips;
 }
 
@@ -101,7 +103,8 @@ fn a_row_with_a_new_label_is_not_dropped() {
 #[test]
 fn only_a_resource_that_waits_may_have_its_dependency_replaced() {
     let refusal = "Cannot exclude `b`: it depends on `a`, which the plan replaces. Exclude both, or neither.";
-    for (reason, expected) in [(SkipReason::Excluded, Err(refusal.to_owned())), (SkipReason::Waiting, Ok(()))] {
+    for (reason, expected) in [(SkipReason::Excluded, Err(refusal.to_owned())), (SkipReason::Waiting, Ok(()))]
+    {
         let mut request = edit("a b>a", "a-other b>a");
         skip(&mut request, "b", reason);
         let plan = request.plan().expect("the rest can be planned").plan;
@@ -123,7 +126,10 @@ fn drift_is_kept_unless_a_change_needs_the_object() {
         let mut request = edit(label, after);
         let (row, observation) = request.observations.pop_first().expect("the object is observed");
         let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::root(), "kept");
-        request.skips.rows.insert(row.clone(), RowSkip::Drifted(Box::new(KeptDrift { observation, warning })));
+        request
+            .skips
+            .rows
+            .insert(row.clone(), RowSkip::Drifted(Box::new(KeptDrift { observation, warning })));
         let needed = request.plan().expect("the edit can be planned").needed_drift;
         assert_eq!(needed.contains(&row), is_needed, "{after}");
     }

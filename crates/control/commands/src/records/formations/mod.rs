@@ -2,20 +2,18 @@
 //! appear anywhere in it.
 
 pub mod declared_properties;
-mod former_ids;
 pub mod names;
 pub mod notes;
 pub mod retry;
 
+use super::former_addresses::{FormerIds, InterruptedRenames};
 use declared_properties::DeclaredProperties;
-use former_ids::FormerIds;
 use formwork_access::authorise::AccessRequest;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
     ErrorCode, Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId,
 };
 use formwork_deploy::shared::history::TemplateOrigin;
-use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_iam::Srn;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;

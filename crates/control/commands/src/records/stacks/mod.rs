@@ -18,6 +18,7 @@ mod unconfirmed_safeguards;
 pub(crate) mod upstreams;
 
 use super::effects::Author;
+use super::former_addresses::InterruptedRenames;
 use super::selection::{Owner, covers_stack};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
@@ -25,7 +26,6 @@ use formwork_core_model::{
     Action, Desired, Digest, Generation, Json, Mode, Ownership, Plan, ProjectId, Row, RowId, RowRef, StackId,
     TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack, target_stack,
 };
-use formwork_deploy::shared::history::interrupted_renames::InterruptedRenames;
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
 use formwork_forma_model::{Forma, Safeguards, SourceInputs, Stack, is_forma_stack, stack_id};

@@ -271,7 +271,8 @@ impl Restorer {
         }
         let (rows, _) = self.planner.stored_rows(&input).await?;
         // Read only the objects that the restore changes.
-        input.skips.leave_unread(rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)));
+        let unchanged = rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id));
+        input.skips.leave_unread(unchanged);
         input.view = Some(view);
         self.planner.load(clearance, &mut input).await?;
         survey.check_all_read(&input)?;

@@ -7,7 +7,6 @@ mod about;
 pub mod confirmations;
 mod earlier;
 pub mod interrupted;
-pub mod interrupted_renames;
 mod new_secrets;
 mod notes;
 mod properties;
