@@ -5,9 +5,8 @@
 //! at any depth, strings are secret, while booleans, numbers and the properties that identify the object are not. Nor are
 //! the strings of a key that the schema declares `notSecret`.
 //!
-//! Earlier releases stored a write-only property as one secret, and a nested write-only string in plaintext.
-//! An unchanged value keeps the form it was stored in, because the change rule would treat a different form
-//! as a different value.
+//! A value that was stored as a secret stays one until it changes, even if the schema no longer asks for that. The change
+//! rule would treat a different form as a different value.
 
 use formwork_core_model::{
     Digest, InstanceKey, Json, NestedHints, Path, Schema, Segment, Stored, Tree, TypeRules, digest_of,
@@ -88,14 +87,6 @@ pub(crate) struct Secrecy<'s> {
     pub(crate) stored: Option<(&'s Stored, &'s InstanceKey)>,
 }
 
-/// The forms in which the parts of one property were stored.
-#[derive(Default)]
-struct StoredForms {
-    digests: Vec<Digest>,
-    /// Nested write-only strings that were stored in plaintext.
-    clear: Vec<Json>,
-}
-
 impl<'s> Secrecy<'s> {
     /// The rules for a resource of which nothing is stored.
     pub(crate) fn of_type(rules: &'s dyn TypeRules) -> Self {
@@ -134,8 +125,8 @@ impl<'s> Secrecy<'s> {
     /// Whether a value that need not be secret was stored as a secret. `value` is `None` if it is not known yet, and
     /// may then turn out to be the stored one.
     fn stays_secret(&self, path: &Path, value: Option<&Json>) -> bool {
-        let forms = self.forms(path);
-        value.map_or(!forms.digests.is_empty(), |value| self.was_secret(&forms, value))
+        let digests = self.stored_digests(path);
+        value.map_or(!digests.is_empty(), |value| self.was_secret(&digests, value))
     }
 
     /// Replaces each secret in the literal at `at` with a leaf; `None` if it contains no secret.
@@ -166,7 +157,7 @@ impl<'s> Secrecy<'s> {
                 self.stays_secret(path, value)
             }
             SecrecyRule::Strings if !self.is_nested(path) => {
-                value.is_none_or(|value| value.is_string() || self.was_secret(&self.forms(path), value))
+                value.is_none_or(|value| value.is_string() || self.was_secret(&self.stored_digests(path), value))
             }
             _ => false,
         }
@@ -175,14 +166,9 @@ impl<'s> Secrecy<'s> {
     /// Whether a string that contains references is secret at `path`. `text` is `None` if it is not known
     /// yet.
     pub(crate) fn hides_template(&self, path: &Path, text: Option<&Json>) -> bool {
-        let was_clear = || match text {
-            Some(text) => self.forms(path).clear.contains(text),
-            None => !self.forms(path).clear.is_empty(),
-        };
         match self.rule(path) {
-            SecrecyRule::Whole => true,
             SecrecyRule::Strings if self.is_not_secret(path) => self.stays_secret(path, text),
-            SecrecyRule::Strings => !was_clear(),
+            SecrecyRule::Whole | SecrecyRule::Strings => true,
             _ => false,
         }
     }
@@ -201,7 +187,7 @@ impl<'s> Secrecy<'s> {
         value: &Json,
         rule: SecrecyRule<'_>,
         path: &mut Path,
-        forms: &OnceCell<StoredForms>,
+        digests: &OnceCell<Vec<Digest>>,
         found: &mut Vec<Path>,
     ) {
         match rule {
@@ -210,10 +196,8 @@ impl<'s> Secrecy<'s> {
             SecrecyRule::Whole => return found.push(path.clone()),
             SecrecyRule::Strings if self.identity.contains(path) => return,
             SecrecyRule::Strings => {
-                let forms = forms.get_or_init(|| self.forms(path));
-                let is_hidden =
-                    || value.is_string() && !forms.clear.contains(value) && !self.is_not_secret(path);
-                if self.was_secret(forms, value) || is_hidden() {
+                let is_hidden = value.is_string() && !self.is_not_secret(path);
+                if is_hidden || self.was_secret(digests.get_or_init(|| self.stored_digests(path)), value) {
                     return found.push(path.clone());
                 }
             }
@@ -221,17 +205,17 @@ impl<'s> Secrecy<'s> {
         }
         for (index, item) in value.as_array().into_iter().flatten().enumerate() {
             path.push(Segment::Index(index));
-            self.collect(item, rule, path, forms, found);
+            self.collect(item, rule, path, digests, found);
             path.pop();
         }
         for (name, member) in value.as_object().into_iter().flatten() {
             let inner = rule.key(name);
             let own = OnceCell::new();
             if !matches!(inner, SecrecyRule::Shown) {
-                // Stored forms are cached per top-level property, so each one starts with an empty cell.
-                let forms = if path.is_root() { &own } else { forms };
+                // Stored digests are cached per top-level property, so each one starts with an empty cell.
+                let digests = if path.is_root() { &own } else { digests };
                 path.push(Segment::Key(name.as_str().into()));
-                self.collect(member, inner, path, forms, found);
+                self.collect(member, inner, path, digests, found);
                 path.pop();
             }
         }
@@ -243,26 +227,18 @@ impl<'s> Secrecy<'s> {
     }
 
     /// Whether this very value was stored as a secret.
-    fn was_secret(&self, forms: &StoredForms, value: &Json) -> bool {
-        !forms.digests.is_empty()
-            && self.stored.is_some_and(|(_, key)| forms.digests.contains(&digest_of(key, value)))
+    fn was_secret(&self, digests: &[Digest], value: &Json) -> bool {
+        !digests.is_empty() && self.stored.is_some_and(|(_, key)| digests.contains(&digest_of(key, value)))
     }
 
-    /// The stored forms of the property that contains `path`. Positions are ignored, because a set may be
-    /// declared in another order.
-    fn forms(&self, path: &Path) -> StoredForms {
-        let property = property_of(path);
-        let mut forms = StoredForms::default();
-        let Some(stored) = self.stored.and_then(|(stored, _)| stored.at(&property)) else { return forms };
-        stored.for_each_leaf(&mut |_, leaf| forms.digests.extend(leaf.digest()));
-        if self.is_nested(path) {
-            // Only literals and templates count: the leaves are secrets and references.
-            let Ok(literals) = stored.try_map::<(), std::convert::Infallible>(&mut |_, _| Ok(None));
-            let literals = literals.and_then(Tree::into_plain).unwrap_or_default();
-            let strings = Self { stored: None, ..*self }.secrets_in(&literals, &property);
-            forms.clear = strings.iter().filter_map(|path| path.get(&literals).cloned()).collect();
+    /// The digests of the stored secrets in the property that contains `path`. Positions are ignored, because a set may
+    /// be declared in another order.
+    fn stored_digests(&self, path: &Path) -> Vec<Digest> {
+        let mut digests = Vec::new();
+        if let Some(stored) = self.stored.and_then(|(stored, _)| stored.at(&property_of(path))) {
+            stored.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
         }
-        forms
+        digests
     }
 }
 
@@ -349,19 +325,22 @@ mod tests {
     }
 
     #[test]
-    fn an_unchanged_value_keeps_the_form_of_an_earlier_release() {
-        let mut sent = declared();
-        sent["users"].as_array_mut().expect("it is a list").reverse();
-        let mut stored = Stored::Plain(sent);
+    fn an_unchanged_value_stays_secret_and_a_string_in_the_clear_becomes_secret() {
+        let mut stored = Stored::Plain(declared());
         for name in ["setup", "force"] {
             stored.replace_plain(&Path::of([name]), |value| StoredLeaf::Digest(digest_of(&key(), &value)));
         }
-        assert_eq!(secrets(&declared(), Some(&stored)), ["setup", "force", "custom"]);
+        assert_eq!(
+            secrets(&declared(), Some(&stored)),
+            ["setup", "force", "custom", "users[0].password", "users[1].password"]
+        );
 
         let mut changed = declared();
         changed["force"] = json!(false);
         changed["setup"]["size"] = json!(4);
-        changed["users"][1]["password"] = json!("three");
-        assert_eq!(secrets(&changed, Some(&stored)), ["setup.keys[0]", "custom", "users[1].password"]);
+        assert_eq!(
+            secrets(&changed, Some(&stored)),
+            ["setup.keys[0]", "custom", "users[0].password", "users[1].password"]
+        );
     }
 }

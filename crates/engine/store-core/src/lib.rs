@@ -44,7 +44,7 @@ pub use api::{
     RowSlot, SavedPlan, Store, TakenOver, Unit,
 };
 pub use clock::{Clock, ManualClock, SystemClock};
-pub use conversion::Conversion;
+pub use conversion::{Concealment, Conversion, PastRecord, StoredFacts};
 pub use deletion_rules::{DeletionRules, InUse, KeptByHistory, PrunableType};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 pub use error::{DomainError, DomainFailure, Referrer, StoreError, Unavailable};

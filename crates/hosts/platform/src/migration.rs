@@ -8,15 +8,17 @@ use crate::node::Node;
 use crate::pause::{ACTS_FROM, PAUSED_EVENTS, RESTORED};
 use crate::registry;
 use crate::types::queued::is_unfinished_run;
+use crate::versions::PROPERTIES;
 use crate::view::iso;
-use formwork_core_model::{InstanceKey, Json, Timestamp};
+use formwork_core_model::{InstanceKey, Json, Path, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{ObjectChange, StoredObject, encode_over};
 use serde_json::{Map, json};
 
 /// The types whose objects may need it.
-pub const TYPES: [&str; 9] = [
+pub const TYPES: [&str; 10] = [
     "agent",
+    "agent_version",
     "ai_provider",
     "tool",
     "webhook",
@@ -131,9 +133,17 @@ fn has_automation(properties: &Json) -> bool {
     any("states", &["on_enter", "stalled_after"]) || any("transitions", &["requires_approval"])
 }
 
+/// The paths of the credentials in an object. The version of an agent has the agent's, one level deeper.
+fn find_credentials(entry: &TypeEntry, properties: &Json) -> Vec<Path> {
+    let agent = registry::catalog().entry("agent").filter(|_| entry.name() == "agent_version");
+    let Some(agent) = agent else { return entry.kind().find_credentials(Node::Plain(properties)) };
+    let places = agent.kind().find_credentials(Node::Plain(&properties[PROPERTIES]));
+    places.iter().map(|place| Path::of([PROPERTIES]).join(place)).collect()
+}
+
 /// Encrypts the credentials that are in the clear.
 fn seal_credentials(entry: &TypeEntry, document: &mut Document, key: &InstanceKey, id: &str) {
-    let mut places = entry.kind().find_credentials(Node::Plain(&document.properties));
+    let mut places = find_credentials(entry, &document.properties);
     places.retain(|place| !document.sealed.iter().any(|sealed| sealed.contains(place)));
     let places = effective(&document.properties, places.into_iter().collect());
     let plain = Secret::new(std::mem::take(&mut document.properties));
@@ -152,5 +162,18 @@ mod tests {
         assert_eq!(of(json!(["agents.*"])), ["agents.created", "agents.updated", "agents.deleted"]);
         assert_eq!(of(json!(["agents.generation.*", "shop.sold"])), [""; 0]);
         assert!(!of(json!(["*"])).contains(&AUDIT_ENTRY));
+    }
+
+    #[test]
+    fn the_version_of_an_agent_loses_the_credential_of_an_inline_tool() {
+        let execute = json!({ "url": "https://x.test", "headers": { "X-Key": "canary-4711" } });
+        let agent = json!({ "tool_bindings": [{ "tool": { "name": "t", "execute": execute } }] });
+        let properties = json!({ "agent_id": "agent_1", "version": 1, "properties": agent });
+        let mut document = Document { properties: properties.clone(), ..Document::default() };
+        let entry = registry::catalog().entry("agent_version").expect("a type");
+        let key = InstanceKey::from_bytes([1; 32]);
+        seal_credentials(entry, &mut document, &key, "agver_1");
+        assert!(!document.to_json().to_string().contains("canary"));
+        assert_eq!(document.open(&key, "agver_1").properties.expose(), &properties);
     }
 }

@@ -139,7 +139,7 @@ impl Target {
     /// Marks the secret-typed strings in this target's `config` as secret, before it is planned.
     ///
     /// A value that an earlier release `stored` in the clear stays so until it changes: as a secret it would look changed,
-    /// which may replace the target.
+    /// which may replace the target. The migration cannot find all of those, because only the forma knows the settings' types.
     pub fn seal(&self, config: Expr, stored: Option<&Stored>) -> Expr {
         fn sealed(value: Expr) -> Expr {
             match value {

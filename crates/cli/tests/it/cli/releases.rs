@@ -163,18 +163,21 @@ fn without_the_instance_key_nothing_is_migrated() {
 }
 
 #[test]
-fn a_credential_in_the_clear_leaves_no_copy_in_objects_or_rows_and_no_change_to_plan() {
+fn a_credential_in_the_clear_leaves_no_copy_and_no_change_to_plan() {
     const TOKEN: &str = "xQ7rT2mK9vB4CaNaRy";
     let release = Release::unpack("0.2.0");
     let url = format!("https://hooks.invalid/{TOKEN}");
     // Release 0.2.0 stored the URL of a Slack webhook like that of any other.
-    let as_slack = format!(
-        "UPDATE objects SET doc = json_set(doc, '$.properties.url', '{url}', '$.properties.format', 'slack') \
-         WHERE type = 'webhook'; \
-         UPDATE rows SET body = json_set(body, '$.current.sent.p.url', '{url}', '$.current.sent.p.format', 'slack', \
-         '$.current.echo.p.url', '{url}', '$.current.echo.p.format', 'slack') WHERE label = 'Hook'"
-    );
-    release.database().execute_batch(&as_slack).expect("updated");
+    let as_slack = format!(r#""url":"{url}","format":"slack""#);
+    let columns =
+        [("objects", "doc"), ("rows", "body"), ("plans", "body"), ("journal", "body"), ("object_effects", "outcome")];
+    for (table, column) in columns {
+        let sql = format!(
+            "UPDATE {table} SET {column} = replace(replace({column}, ?1, ''), ?2, ?3) WHERE instr({column}, ?2) > 0"
+        );
+        let texts = [r#","format":null"#, r#""url":"https://hooks.invalid/x""#, as_slack.as_str()];
+        assert!(release.database().execute(&sql, texts).expect("updated") > 0, "{table}");
+    }
     let template = release
         .read("formation.yaml")
         .replace("\"https://hooks.invalid/x\"", &format!("\"{url}\", format: slack"));
@@ -185,4 +188,7 @@ fn a_credential_in_the_clear_leaves_no_copy_in_objects_or_rows_and_no_change_to_
     assert!(!release.run(&["list-webhooks"]).ok().stdout.contains(TOKEN));
     assert_eq!(canary::in_files(&[TOKEN], &data), [""; 0]);
     release.assert_formation_is_unchanged();
+    let created = release.expected("created.json");
+    let events = release.run(&["list-formation-events", "--formation-id", text(&created, "id")]).ok();
+    assert!(events.stdout.contains("Hook"), "{}", events.stdout);
 }

@@ -1,18 +1,16 @@
 //! Gives the records of earlier releases their present shapes, once, when a store is migrated.
-//!
-//! Plans are hashed, so they are not rewritten, and neither are the journals and history entries that belong to them.
 
 mod patches;
 mod restore_reports;
 mod reviews;
+mod secrets;
 mod tasks;
 
 use formwork_core_model::setting_names::is_in_address;
-use formwork_core_model::{InstanceKey, Json, Row, StoredLeaf, digest_of};
+use formwork_core_model::{InstanceKey, Json};
 use formwork_deploy::shared::restore::ReportDoc;
-use formwork_deploy::shared::secrets::clear_credentials;
 use formwork_store_core::backend::{StoreResult, Tables};
-use formwork_store_core::{Conversion, REVIEW_TYPE, Record as _, STACK_TYPE, StoredObject};
+use formwork_store_core::{Concealment, Conversion, REVIEW_TYPE, Record as _, STACK_TYPE, StoredFacts, StoredObject};
 
 const DISPLACEMENTS: &str = "target_displacements";
 /// The note that runs were indexed, which they now always are.
@@ -57,21 +55,8 @@ impl Conversion for Migration {
         tables.update_object(&StoredObject { doc, version: object.version + 1, ..object })
     }
 
-    /// Replaces each of the platform's credentials with its digest. The platform has the value.
-    fn convert_row(&self, key: &InstanceKey, row: &mut Row) -> bool {
-        let mut has_changed = false;
-        for object in row.current.iter_mut().chain(&mut row.deposed) {
-            for path in clear_credentials::paths(object) {
-                has_changed = true;
-                let observed = object.observed.iter_mut().map(|(observed, _)| observed);
-                let pending = row.intent.iter_mut().map(|intent| &mut intent.sent);
-                for values in [&mut object.sent, &mut object.echo].into_iter().chain(observed).chain(pending)
-                {
-                    values.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(key, &value)));
-                }
-            }
-        }
-        has_changed
+    fn concealment(&self, key: &InstanceKey, facts: StoredFacts) -> Box<dyn Concealment> {
+        Box::new(secrets::ClearSecrets::new(key, facts))
     }
 }
 
@@ -91,7 +76,6 @@ fn displacements_of_places(mut doc: Json) -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{Path, Stored};
     use serde_json::json;
 
     #[test]
@@ -104,29 +88,6 @@ mod tests {
             old["is_strict"] = json!(is_strict);
             let expected = if stays { vec![entry] } else { Vec::new() };
             assert_eq!(displacements_of_places(json!({ "entries": [old] })), json!({ "entries": expected }));
-        }
-    }
-
-    #[test]
-    fn only_a_credential_in_a_row_becomes_its_digest() {
-        const URL: &str = "https://hooks.invalid/services/xQ7rT2mK9vB4";
-        let key = InstanceKey::from_bytes([1; 32]);
-        for (format, is_secret) in [("slack", true), ("json", false)] {
-            let values = Stored::Plain(json!({ "name": "chat", "url": URL, "format": format }));
-            let object = json!({
-                "native_id": "wh_1", "type_name": "webhook", "target": { "name": "", "revision": 0 },
-                "deletion_policy": "delete", "sent": values, "echo": values, "observed": [values, 0], "certainty": "certain",
-            });
-            let mut row = Row::new("row".into(), "stack".into(), "Chat".into(), "webhook".into(), 0);
-            row.current = serde_json::from_value(object).expect("an object");
-            assert_eq!(Migration.convert_row(&key, &mut row), is_secret);
-            assert_eq!(json!(row).to_string().contains(URL), !is_secret);
-            assert!(!Migration.convert_row(&key, &mut row));
-            let url = row.current.and_then(|object| object.sent.at(&Path::of(["url"])));
-            assert_eq!(
-                url == Some(Stored::Leaf(StoredLeaf::Digest(digest_of(&key, &json!(URL))))),
-                is_secret
-            );
         }
     }
 }

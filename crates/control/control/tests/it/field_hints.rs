@@ -7,6 +7,7 @@ use formwork_core_model::{
     Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, PropertySchema, Schema, TypeCapabilities,
     TypeName, TypeRules,
 };
+use formwork_engine::Clock;
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::{How, ScriptedPlugin};
 use formwork_store::{MemOptions, MemStore};
@@ -74,6 +75,10 @@ impl Catalog for BoxType {
 async fn world() -> World {
     let clock = Arc::new(Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+    world_over(store, clock).await
+}
+
+pub(crate) async fn world_over(store: Arc<MemStore>, clock: Arc<dyn Clock>) -> World {
     let provider = ScriptedPlugin::new("MEM", Cloud { id_property: Some("name"), ..Cloud::default() });
     let plugins = PluginTypes {
         catalog: Some(Arc::new(BoxType::new())),
@@ -85,7 +90,7 @@ async fn world() -> World {
 }
 
 /// A forma with one box.
-fn forma(mut properties: Json) -> Json {
+pub(crate) fn forma(mut properties: Json) -> Json {
     properties["name"] = "box".into();
     let schema = json!({
         "Identifier": "name", "Fields": BoxType::new().0.names().collect::<Vec<_>>(), "Hints": {}, "Discoverable": true,

@@ -22,6 +22,7 @@ mod later_secrets;
 mod lifecycle;
 mod locks;
 mod marking;
+mod migrated_secrets;
 mod misspelt_stacks;
 mod modules;
 mod namesakes;

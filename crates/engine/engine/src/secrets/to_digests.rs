@@ -80,8 +80,8 @@ pub(crate) fn remove_public(
 
 /// Adds the paths of the checksums and of every spelling of each of the row's contents that is at one of the places.
 ///
-/// A checksum that an earlier release stored in the clear stays so until the content changes. As a secret it would look
-/// changed to the resources that refer to it, which may replace them.
+/// A checksum that is stored in the clear stays so until the content changes, as when the content became secret without an
+/// update. As a secret it would look changed to the resources that refer to it, which may replace them.
 pub(crate) fn with_contents(row: &Row, hints: &PluginHints, mut places: SecretPlaces) -> SecretPlaces {
     for content in hints.contents(&row.type_name) {
         let spellings = content.spelling_paths();

@@ -163,9 +163,11 @@ impl Connection for PostgresConnection {
         self.spoiled
     }
 
-    /// The server's write-ahead log, and its archives and replicas, are out of reach.
+    /// The statistics are gathered again, because they hold sample values. The server's write-ahead log, and its archives and
+    /// replicas, are out of reach. So is a table that the role does not own: the server skips it.
     fn erase_remains(&mut self) -> StoreResult<()> {
-        let sql = "VACUUM FULL formwork.objects, formwork.rows";
+        let sql = "VACUUM (FULL, ANALYZE) formwork.objects, formwork.rows, formwork.plans, formwork.journal, \
+                   formwork.history, formwork.events, formwork.operations, formwork.object_effects, formwork.blobs";
         self.with("compacting its tables", |session| session.execute(sql, &[])).map(drop)
     }
 }

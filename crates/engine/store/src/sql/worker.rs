@@ -56,7 +56,7 @@ pub(crate) trait Connection: SqlTx + Send + 'static {
     /// its job thinks it went well.
     fn has_failed_statement(&self) -> bool;
 
-    /// Rewrites the stored objects and rows, so that no remains of their earlier versions are left. There must be no
+    /// Rewrites the tables that a migration changes, so that no remains of their old records are left. There must be no
     /// transaction.
     fn erase_remains(&mut self) -> StoreResult<()>;
 }

@@ -93,7 +93,8 @@ impl Renderer {
         Ok(ExtractedForma { forma, packages, published, provider_versions: BTreeMap::new() })
     }
 
-    /// Hides the write-only strings and the platform's credentials that the state has in the clear.
+    /// Hides the write-only strings and the platform's credentials that the state has in the clear, as it does with
+    /// one that a newer schema has marked, or that is made of public references.
     fn hide_write_only(&self, resource: &mut FoundResource) {
         let Some(rules) = self.catalog.get(&resource.type_name) else {
             return;

@@ -1,7 +1,6 @@
 //! Keeps a value secret across applies, whatever their sources mark, and finds its users.
 
 pub mod attributes;
-pub mod clear_credentials;
 pub mod former_secrets;
 pub mod kept_secrecy;
 pub mod kept_write_only;

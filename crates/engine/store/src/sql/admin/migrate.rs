@@ -1,9 +1,10 @@
 //! Brings the ledger of an earlier release to the newest format: its tables, and the shapes of its records.
 
+use super::conceal::{conceal_past, read_facts};
 use super::{AdminError, Ledger, with_inheritance};
 use crate::sql::schema::{BATCH, Stage, migrate_tables};
 use crate::sql::{SqlTables, params};
-use crate::{Conversion, StoreError};
+use crate::{Concealment, Conversion, StoreError};
 use formwork_core_model::{InstanceKey, Row};
 use formwork_store_core::backend::{ObjectTables as _, RowPlacement, RowTables as _, StoreResult};
 
@@ -26,7 +27,9 @@ impl Ledger {
             migrate_tables(tables.tx, dialect)?;
             if Stage::read(tables.tx)? == Stage::Records {
                 convert_objects(tables, &key, conversion)?;
-                convert_rows(tables, &key, conversion)?;
+                let mut concealment = conversion.concealment(&key, read_facts(tables)?);
+                convert_rows(tables, &mut *concealment)?;
+                conceal_past(tables, &mut *concealment)?;
                 Stage::Remains.write(tables.tx)?;
             }
             Ok(Stage::read(tables.tx)?)
@@ -40,7 +43,7 @@ impl Ledger {
 }
 
 /// Passes over a damaged record, which gives an error wherever it is used, and must not keep the rest from opening.
-fn unless_damaged(result: StoreResult<()>) -> StoreResult<()> {
+pub(super) fn unless_damaged(result: StoreResult<()>) -> StoreResult<()> {
     match result {
         Err(StoreError::Unreadable { .. }) => Ok(()),
         other => other,
@@ -64,11 +67,7 @@ fn convert_objects(
     Ok(())
 }
 
-fn convert_rows(
-    tables: &mut SqlTables<'_>,
-    key: &InstanceKey,
-    conversion: &dyn Conversion,
-) -> StoreResult<()> {
+fn convert_rows(tables: &mut SqlTables<'_>, concealment: &mut dyn Concealment) -> StoreResult<()> {
     let mut last = String::new();
     loop {
         let page = tables.all(
@@ -81,7 +80,7 @@ fn convert_rows(
         for (id, body) in page {
             unless_damaged(body.and_then(|body| {
                 let mut row: Row = tables.unpack("row", &id, &body)?;
-                if conversion.convert_row(key, &mut row) {
+                if concealment.conceal_row(tables, &mut row)? {
                     tables.update_row(&row, RowPlacement::Kept)?;
                 }
                 Ok(())

@@ -4,6 +4,7 @@
 //! schema's migrations, so a new table is backed up, restored and re-encrypted without a change here.
 
 mod backup;
+mod conceal;
 mod file;
 mod layout;
 mod lineage;

@@ -68,7 +68,7 @@ impl Ledger {
 
 impl SqlTables<'_> {
     /// The ids of the blobs to which no record refers. Fails if a packed record is too damaged to tell.
-    fn unused_blobs(&mut self) -> Result<BTreeSet<u64>, AdminError> {
+    pub(super) fn unused_blobs(&mut self) -> Result<BTreeSet<u64>, AdminError> {
         let mut unused = BTreeSet::from_iter(self.all("SELECT id FROM blobs", &[], |row| row.number(0))?);
         for table in PACKED {
             if unused.is_empty() {

@@ -1,11 +1,11 @@
 //! A store that the first release wrote opens whole. Used by the tests of SQLite and of PostgreSQL.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_core_model::{InstanceKey, OperationStatus, Row, StackId};
+use formwork_core_model::{InstanceKey, Json, OperationStatus, Row, StackId};
 use formwork_store::admin::{Access, Ledger};
 use formwork_store::backend::{StoreResult, Tables};
 use formwork_store::contract::given;
-use formwork_store::{Conversion, HistoryKey, OwnedObject, Store, StoredObject, UseFilter};
+use formwork_store::{Concealment, Conversion, HistoryKey, OwnedObject, PastRecord, Store, StoredFacts, StoredObject, UseFilter};
 use std::path::Path;
 
 const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
@@ -16,7 +16,7 @@ const FORMA: &str = "stk_789e86eabeb0987c27521b17";
 pub(crate) const BACK_TO_10: &str = "DROP TABLE stack_targets; ALTER TABLE rows DROP COLUMN targets; \
      UPDATE meta SET value = '10' WHERE key = 'format'";
 
-/// A conversion that sees the records of stacks and all rows, and changes none.
+/// A conversion that sees the records of stacks, all rows and the past, and changes none.
 pub(crate) struct Unchanged;
 
 impl Conversion for Unchanged {
@@ -28,7 +28,17 @@ impl Conversion for Unchanged {
         Ok(())
     }
 
-    fn convert_row(&self, _: &InstanceKey, _: &mut Row) -> bool {
+    fn concealment(&self, _: &InstanceKey, _: StoredFacts) -> Box<dyn Concealment> {
+        Box::new(Self)
+    }
+}
+
+impl Concealment for Unchanged {
+    fn conceal_row(&mut self, _: &mut dyn Tables, _: &mut Row) -> StoreResult<bool> {
+        Ok(false)
+    }
+
+    fn conceal_record(&mut self, _: PastRecord, _: &mut Json) -> bool {
         false
     }
 }

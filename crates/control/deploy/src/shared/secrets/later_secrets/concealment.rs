@@ -3,7 +3,6 @@
 //!
 //! To *conceal* a value is to replace it with a mask or a digest. `at` is the path of the value at hand.
 
-use crate::shared::secrets::clear_credentials;
 use crate::shared::secrets::kept_secrecy::own_digest;
 use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
 use formwork_core_model::{
@@ -38,7 +37,6 @@ impl SecretRows {
         let values = row.current.iter().flat_map(|object| [&object.sent, &object.echo]);
         let mut paths: Vec<Path> =
             values.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(secret_paths_of).collect();
-        paths.extend(row.current.iter().flat_map(clear_credentials::paths));
         for content in catalog.hints().contents(&row.type_name) {
             if content.spelling_paths().iter().any(|path| paths.contains(path)) {
                 paths.extend(content.spelling_paths());

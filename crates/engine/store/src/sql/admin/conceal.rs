@@ -1,0 +1,90 @@
+//! The part of a migration that rewrites the records of the past, so that they keep no copy of a secret.
+//!
+//! Only a recovery checks the hash of an operation's plan. So the plan and the journal of an unfinished operation stay as
+//! they are, and so do saved plans.
+
+use super::AdminError;
+use super::layout::{Record, Table, param, places, tables_of};
+use super::migrate::unless_damaged;
+use crate::sql::blobs::{Sharing, is_packed};
+use crate::sql::schema::KNOWN_FORMAT;
+use crate::sql::{Param, SqlTables, encode, params};
+use crate::{Concealment, PastRecord, StoredFacts};
+use formwork_core_model::{Json, RowId};
+use formwork_store_core::backend::StoreResult;
+
+/// The tables with records of the past. The last column of each has the record.
+const TABLES: [(&str, PastRecord); 6] = [
+    ("plans", PastRecord::Plan),
+    ("journal", PastRecord::Journal),
+    ("history", PastRecord::History),
+    ("events", PastRecord::Report),
+    ("operations", PastRecord::Report),
+    ("object_effects", PastRecord::Outcome),
+];
+
+pub(super) fn read_facts(tables: &mut SqlTables<'_>) -> StoreResult<StoredFacts> {
+    let mut facts = StoredFacts::default();
+    let sql = "SELECT DISTINCT to_row FROM row_refs";
+    facts.referred.extend(tables.all(sql, &[], |row| Ok(RowId::from(row.text(0)?)))?);
+    // Only the operations of release 0.1.0 began without history entries.
+    let sql = "SELECT o.id FROM history h JOIN operations o ON o.number = h.number \
+               WHERE h.key LIKE 'unindexed/%' ORDER BY o.number";
+    for id in tables.all(sql, &[], |row| Ok(row.text(0)?.to_owned()))? {
+        let plan = tables.read_plan(&id, 0);
+        unless_damaged(plan.map(|plan| facts.first_types.extend(plan.into_iter().flat_map(|plan| plan.types))))?;
+    }
+    Ok(facts)
+}
+
+/// Rewrites the records of the past, and deletes the blobs that have their old texts.
+pub(super) fn conceal_past(
+    tables: &mut SqlTables<'_>,
+    concealment: &mut dyn Concealment,
+) -> Result<(), AdminError> {
+    let sql = "SELECT id FROM operations WHERE finished_at IS NULL";
+    let unfinished = tables.all(sql, &[], |row| Ok(Json::from(row.text(0)?)))?;
+    let layout = tables_of(KNOWN_FORMAT)?;
+    for (name, kind) in TABLES {
+        let Some(table) = layout.iter().find(|table| table.name == name) else { continue };
+        table.scan(tables, |tables, record| {
+            if matches!(kind, PastRecord::Plan | PastRecord::Journal) && unfinished.contains(&record[0]) {
+                return Ok(());
+            }
+            Ok(unless_damaged(rewrite(tables, table, record, |body| concealment.conceal_record(kind, body)))?)
+        })?;
+    }
+    let unused = match tables.unused_blobs() {
+        // A damaged record may need any of them, and must not keep the store from opening.
+        Err(AdminError::BlobsKept(_)) => return Ok(()),
+        unused => unused?,
+    };
+    for blob in unused {
+        tables.execute("DELETE FROM blobs WHERE id = $1", params![blob])?;
+    }
+    Ok(())
+}
+
+/// Stores a record again if `change` says that it has changed its JSON.
+fn rewrite(
+    tables: &mut SqlTables<'_>,
+    table: &Table,
+    record: &Record,
+    change: impl FnOnce(&mut Json) -> bool,
+) -> StoreResult<()> {
+    let (Some(column), Some(Json::String(stored))) = (table.columns.last(), record.last()) else {
+        return Ok(());
+    };
+    let name = &table.name;
+    let id = record[0].as_str().unwrap_or_default();
+    let mut body: Json = tables.unpack(name, id, stored)?;
+    if !change(&mut body) {
+        return Ok(());
+    }
+    let text =
+        if is_packed(stored) { tables.pack(name, id, &body, Sharing::Whole(id))? } else { encode(name, id, &body)? };
+    let wanted = places(2, table.key.len());
+    let sql = format!("UPDATE {name} SET {} = $1 WHERE ({}) = ({wanted})", column.name, table.key_list());
+    let key = table.key.iter().map(|at| param(&record[*at]));
+    tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>()).map(drop)
+}
