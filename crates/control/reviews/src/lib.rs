@@ -23,6 +23,8 @@ pub mod submit;
 mod teams;
 mod triggerers;
 
+pub use stack_users::hide_users_in_warnings;
+
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{Authoriser, authorise, projects};
 use formwork_commands::formae::{Formae, State};

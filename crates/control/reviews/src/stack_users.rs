@@ -27,18 +27,21 @@ pub(crate) fn conceal(answer: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
 
 /// Hides the names in `plan.users`, and in the warnings about them.
 fn conceal_users(answer: &mut Json, is_shown: &dyn Fn(&str) -> bool) {
-    let mut users = answer.pointer_mut("/plan/users").and_then(Json::as_array_mut);
-    // Earlier releases stored only the warnings.
-    let mut has_hidden = users.is_none();
-    for user in users.iter_mut().flat_map(|users| users.iter_mut()).filter_map(Json::as_object_mut) {
+    let Some(users) = answer.pointer_mut("/plan/users").and_then(Json::as_array_mut) else { return };
+    let mut has_hidden = false;
+    for user in users.iter_mut().filter_map(Json::as_object_mut) {
         if user.get("stack").and_then(Json::as_str).is_some_and(|name| !is_shown(name)) {
             user.retain(|member, _| member != "stack" && member != "source_file");
             has_hidden = true;
         }
     }
-    if !has_hidden {
-        return;
+    if has_hidden {
+        hide_users_in_warnings(answer);
     }
+}
+
+/// Replaces the warnings of a review's plan that name other stacks with one that names none.
+pub fn hide_users_in_warnings(answer: &mut Json) {
     let Some(warnings) = answer.pointer_mut("/plan/warnings").and_then(Json::as_array_mut) else { return };
     for warning in warnings.iter_mut() {
         if warning["precise_code"] == ErrorCode::OutputsInUse.as_str() {

@@ -156,9 +156,8 @@ impl<'s> Secrecy<'s> {
             SecrecyRule::Strings if !self.is_nested(path) && self.is_not_secret(path) => {
                 self.stays_secret(path, value)
             }
-            SecrecyRule::Strings if !self.is_nested(path) => {
-                value.is_none_or(|value| value.is_string() || self.was_secret(&self.stored_digests(path), value))
-            }
+            SecrecyRule::Strings if !self.is_nested(path) => value
+                .is_none_or(|value| value.is_string() || self.was_secret(&self.stored_digests(path), value)),
             _ => false,
         }
     }

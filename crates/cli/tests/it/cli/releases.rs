@@ -169,8 +169,13 @@ fn a_credential_in_the_clear_leaves_no_copy_and_no_change_to_plan() {
     let url = format!("https://hooks.invalid/{TOKEN}");
     // Release 0.2.0 stored the URL of a Slack webhook like that of any other.
     let as_slack = format!(r#""url":"{url}","format":"slack""#);
-    let columns =
-        [("objects", "doc"), ("rows", "body"), ("plans", "body"), ("journal", "body"), ("object_effects", "outcome")];
+    let columns = [
+        ("objects", "doc"),
+        ("rows", "body"),
+        ("plans", "body"),
+        ("journal", "body"),
+        ("object_effects", "outcome"),
+    ];
     for (table, column) in columns {
         let sql = format!(
             "UPDATE {table} SET {column} = replace(replace({column}, ?1, ''), ?2, ?3) WHERE instr({column}, ?2) > 0"

@@ -2,6 +2,7 @@
 
 mod patches;
 mod restore_reports;
+mod review_plans;
 mod reviews;
 mod secrets;
 mod tasks;
@@ -10,7 +11,9 @@ use formwork_core_model::setting_names::is_in_address;
 use formwork_core_model::{InstanceKey, Json};
 use formwork_deploy::shared::restore::ReportDoc;
 use formwork_store_core::backend::{StoreResult, Tables};
-use formwork_store_core::{Concealment, Conversion, REVIEW_TYPE, Record as _, STACK_TYPE, StoredFacts, StoredObject};
+use formwork_store_core::{
+    Concealment, Conversion, REVIEW_TYPE, Record as _, STACK_TYPE, StoredFacts, StoredObject,
+};
 
 const DISPLACEMENTS: &str = "target_displacements";
 /// The note that runs were indexed, which they now always are.
@@ -22,7 +25,15 @@ pub struct Migration;
 
 impl Conversion for Migration {
     fn object_types(&self) -> Vec<&'static str> {
-        let own = [REVIEW_TYPE, STACK_TYPE, DISPLACEMENTS, RUN_INDEX, ReportDoc::TYPE, tasks::TYPE];
+        let own = [
+            REVIEW_TYPE,
+            review_plans::TYPE,
+            STACK_TYPE,
+            DISPLACEMENTS,
+            RUN_INDEX,
+            ReportDoc::TYPE,
+            tasks::TYPE,
+        ];
         own.into_iter().chain(formwork_platform::migration::TYPES).collect()
     }
 
@@ -36,6 +47,7 @@ impl Conversion for Migration {
             REVIEW_TYPE => reviews::converted(tables, &object)?,
             ReportDoc::TYPE => restore_reports::converted(object.doc.clone()),
             tasks::TYPE => tasks::converted(tables, &object)?,
+            review_plans::TYPE => review_plans::converted(object.doc.clone()),
             DISPLACEMENTS => displacements_of_places(object.doc.clone()),
             STACK_TYPE => return patches::mark_added_objects(tables, &object.id.as_str().into()),
             RUN_INDEX => return tables.delete_object(&object.id).map(drop),

@@ -38,7 +38,9 @@ fn reveal_and_migrate(tables: &mut dyn Tables, targets: &StackId) -> StoreResult
     let operation = tables.operations(&stack, 1, 0)?.items.remove(0);
     let first_types = tables.plan(&operation.id)?.unwrap().types.clone();
     let mut concealment = Migration.concealment(&key, StoredFacts { first_types, ..StoredFacts::default() });
-    for (stack, keys, plaintext) in [(targets, ["config", "dsn"], DSN), (&stack, ["admin", "password"], PASSWORD)] {
+    for (stack, keys, plaintext) in
+        [(targets, ["config", "dsn"], DSN), (&stack, ["admin", "password"], PASSWORD)]
+    {
         let mut row = tables.rows(stack)?.remove(0);
         let path = Path::of(keys);
         let present_form = row.current.as_ref().unwrap().sent.at(&path);

@@ -114,7 +114,10 @@ impl ClearSecrets {
         if !is_kept_here {
             return self.conceal_at(sent, paths, StoredLeaf::Digest);
         }
-        self.conceal_at(sent, paths, |digest| StoredLeaf::Sealed { slot: SlotId::new(digest.short()), digest })
+        self.conceal_at(sent, paths, |digest| StoredLeaf::Sealed {
+            slot: SlotId::new(digest.short()),
+            digest,
+        })
     }
 
     /// Replaces the plain string at each path with a leaf for its digest.
@@ -136,7 +139,8 @@ impl ClearSecrets {
         if earlier.sent == object.sent {
             return;
         }
-        let outputs = self.capabilities(&object.type_name).into_iter().flat_map(|found| found.credential_outputs);
+        let outputs =
+            self.capabilities(&object.type_name).into_iter().flat_map(|found| found.credential_outputs);
         let secrets = [&earlier.sent, &earlier.echo].into_iter().flat_map(secret_paths_of);
         for path in secrets.chain(outputs.map(|name| Path::root().key(name))) {
             object.kept_marks.extend(before.secret_mark(&self.key, &path).map(|mark| (path.pointer(), mark)));
@@ -166,7 +170,9 @@ fn new_slots(before: &Row, row: &Row) -> Vec<(SlotId, Json)> {
     let mut slots = Vec::new();
     for (earlier, sent) in all_sent(before).zip(all_sent(row)) {
         sent.for_each_leaf(&mut |path, leaf| {
-            if let (StoredLeaf::Sealed { slot, .. }, Some(Stored::Plain(plaintext))) = (leaf, earlier.at(path)) {
+            if let (StoredLeaf::Sealed { slot, .. }, Some(Stored::Plain(plaintext))) =
+                (leaf, earlier.at(path))
+            {
                 slots.push((slot.clone(), plaintext));
             }
         });
@@ -237,7 +243,9 @@ mod tests {
         let mut sent = Stored::Plain(json!({ "content": "text" }));
         assert!(!secrets.conceal_objects(&mut row_with(shapes::FILE, &sent, &echo)));
 
-        sent.replace_plain(&Path::of(["content"]), |value| StoredLeaf::Digest(digest_of(&secrets.key, &value)));
+        sent.replace_plain(&Path::of(["content"]), |value| {
+            StoredLeaf::Digest(digest_of(&secrets.key, &value))
+        });
         let mut row = row_with(shapes::FILE, &sent, &echo);
         assert!(secrets.conceal_objects(&mut row));
         assert!(!json!(row).to_string().contains("0a1b2c"));

@@ -5,7 +5,8 @@
 use super::ClearSecrets;
 use super::shapes::{find_paths, find_strings};
 use formwork_core_model::{
-    InputLeaf, Json, Object, OpenIntent, Patch, Path, Planned, PlannedLeaf, Row, Step, Stored, StoredLeaf, mask,
+    InputLeaf, Json, Object, OpenIntent, Patch, Path, Planned, PlannedLeaf, Row, Step, Stored, StoredLeaf,
+    mask,
 };
 use serde_json::{from_value, json};
 
@@ -48,7 +49,12 @@ impl ClearSecrets {
         has_changed
     }
 
-    fn conceal_change(&mut self, before: Option<&mut Stored>, after: Option<&mut Planned>, paths: &[Path]) -> bool {
+    fn conceal_change(
+        &mut self,
+        before: Option<&mut Stored>,
+        after: Option<&mut Planned>,
+        paths: &[Path],
+    ) -> bool {
         let in_before = before.is_some_and(|before| self.conceal_at(before, paths, StoredLeaf::Digest));
         let in_after = after.is_some_and(|after| self.conceal_at(after, paths, PlannedLeaf::Secret));
         in_before || in_after
@@ -170,7 +176,10 @@ mod tests {
         assert!(clear_secrets().conceal_plan(&mut plan));
         assert!(!plan.to_string().contains(".invalid"), "{plan}");
         let step: Step = from_value(plan["steps"][0].clone()).expect("a step");
-        assert_eq!(step.after.expect("planned").masked(), json!({ "name": "chat", "url": mask(), "format": "slack" }));
+        assert_eq!(
+            step.after.expect("planned").masked(),
+            json!({ "name": "chat", "url": mask(), "format": "slack" })
+        );
     }
 
     #[test]

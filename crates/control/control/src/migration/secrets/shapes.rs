@@ -14,10 +14,14 @@ pub(super) const FILE: &str = "LOCAL::FS::File";
 pub(super) fn find_paths(type_name: &TypeName, first_schema: Option<&Schema>, masked: &Json) -> Vec<Path> {
     if is_target(type_name) {
         let names = masked[CONFIG].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
-        return names.filter(|name| is_connection_string(name)).map(|name| Path::of([CONFIG, name])).collect();
+        return names
+            .filter(|name| is_connection_string(name))
+            .map(|name| Path::of([CONFIG, name]))
+            .collect();
     }
     if type_name.as_str() == FILE {
-        let is_secret = ["content", "contentBase64", "secretContent"].iter().any(|name| masked[*name] == mask());
+        let is_secret =
+            ["content", "contentBase64", "secretContent"].iter().any(|name| masked[*name] == mask());
         return if is_secret { vec![Path::of(["sha256"])] } else { Vec::new() };
     }
     if let Some(rules) = Platform::catalog().get(type_name) {

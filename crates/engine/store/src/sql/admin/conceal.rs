@@ -32,7 +32,9 @@ pub(super) fn read_facts(tables: &mut SqlTables<'_>) -> StoreResult<StoredFacts>
                WHERE h.key LIKE 'unindexed/%' ORDER BY o.number";
     for id in tables.all(sql, &[], |row| Ok(row.text(0)?.to_owned()))? {
         let plan = tables.read_plan(&id, 0);
-        unless_damaged(plan.map(|plan| facts.first_types.extend(plan.into_iter().flat_map(|plan| plan.types))))?;
+        unless_damaged(
+            plan.map(|plan| facts.first_types.extend(plan.into_iter().flat_map(|plan| plan.types))),
+        )?;
     }
     Ok(facts)
 }
@@ -81,8 +83,11 @@ fn rewrite(
     if !change(&mut body) {
         return Ok(());
     }
-    let text =
-        if is_packed(stored) { tables.pack(name, id, &body, Sharing::Whole(id))? } else { encode(name, id, &body)? };
+    let text = if is_packed(stored) {
+        tables.pack(name, id, &body, Sharing::Whole(id))?
+    } else {
+        encode(name, id, &body)?
+    };
     let wanted = places(2, table.key.len());
     let sql = format!("UPDATE {name} SET {} = $1 WHERE ({}) = ({wanted})", column.name, table.key_list());
     let key = table.key.iter().map(|at| param(&record[*at]));

@@ -5,7 +5,9 @@ use formwork_core_model::{InstanceKey, Json, OperationStatus, Row, StackId};
 use formwork_store::admin::{Access, Ledger};
 use formwork_store::backend::{StoreResult, Tables};
 use formwork_store::contract::given;
-use formwork_store::{Concealment, Conversion, HistoryKey, OwnedObject, PastRecord, Store, StoredFacts, StoredObject, UseFilter};
+use formwork_store::{
+    Concealment, Conversion, HistoryKey, OwnedObject, PastRecord, Store, StoredFacts, StoredObject, UseFilter,
+};
 use std::path::Path;
 
 const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
