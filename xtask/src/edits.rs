@@ -1,6 +1,6 @@
 //! Runs random sequences of everyday edits against real back ends; see [`formwork_edits`].
 //!
-//! A *law* is one of Formwork's safety checks. `--without` switches one off, and some sequence must then fail.
+//! `--without` switches one of Formwork's safety checks off, and some sequence must then fail.
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;

@@ -104,7 +104,7 @@ const PLUGINS: &[Entry] = &[
 #[cfg(feature = "terraform")]
 pub(crate) const BRIDGE: &str = "terraform";
 
-/// A built-in program that runs *indexed* plugins, which are generated from Terraform providers, and its `main`.
+/// A built-in program that runs indexed plugins, which are generated from Terraform providers, and its `main`.
 type Server = (IndexedServer, fn() -> ExitCode);
 
 const SERVERS: &[Server] = &[

@@ -15,7 +15,8 @@
 //! - A *review* is a plan that was submitted for approval.
 //! - A *restore* is the operation that undoes a failed apply, with `--on-failure restore`. In `admin`, to restore is to
 //!   load a backup.
-//! - The *ledger* is the SQLite or PostgreSQL database that holds the state, the history and the users.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod args;
 mod built_in;

@@ -1,6 +1,6 @@
 //! The codes of the facts that a plugin can report about a planned resource.
 
-/// The code of a *finding*: a fact about a planned resource that Formwork acts on.
+/// The code of a finding: a fact about a planned resource that Formwork acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum FindingCode {

@@ -9,8 +9,11 @@
 //! # Terms
 //!
 //! - A *stack* is a group of resources that are applied together.
-//! - A *row* is the state's record of one resource.
-//! - A *deposed* object has been replaced, but not yet deleted.
+//! - A row is the state's record of one resource.
+//! - A deposed object has been replaced, but not yet deleted.
+//! - A *hint* is a schema's statement on how a value is compared and updated, such as that it is a set.
+//! - A *finding* is a coded fact about a planned resource that Formwork acts on.
+//! - A *parcel* carries objects from one resource to another while they are moved. Only their plugin reads it.
 
 mod abilities;
 mod amendment;

@@ -3,7 +3,7 @@
 //! Both reach the plugin as reserved members of the target's configuration. An [`Edit`] comes with the import of a known
 //! object. It stores nothing: the answer has the new private bytes and properties, and an [`Edited`] as its declaration.
 //!
-//! *Private bytes* are the plugin's own opaque state of a resource. A *parcel* carries objects from one resource to
+//! Private bytes are the plugin's own opaque state of a resource. A parcel carries objects from one resource to
 //! another.
 
 use crate::{Path, TypeName};

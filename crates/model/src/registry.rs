@@ -1,7 +1,7 @@
 //! The table of error codes. Scripts match their exact spelling.
 //!
-//! A code in upper case names an *error*, with which a request or an operation fails. One in lower case names a
-//! *diagnostic*: a problem in a source, a plan or a request. A *precise* code names one cause of a broader code.
+//! A code in upper case names an error, with which a request or an operation fails. One in lower case names a
+//! diagnostic: a problem in a source, a plan or a request. A precise code names one cause of a broader code.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

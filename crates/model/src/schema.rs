@@ -1,4 +1,4 @@
-//! The schema of a resource type: its properties, and the *hints* that tell the planner how to compare each.
+//! The schema of a resource type: its properties, and the hints that tell the planner how to compare each.
 
 use crate::{EdgeKind, Json, Path, Segment, TypeName};
 use indexmap::IndexMap;

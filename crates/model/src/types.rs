@@ -34,7 +34,7 @@ pub struct ListParameter {
 /// the `namespace` of the types that may name it and their `config`.
 pub const TARGET_TYPE: &str = "target";
 
-/// The property that marks a target as *reaped*: it was unreachable for so long that its resources are no longer
+/// The property that marks a target as reaped: it was unreachable for so long that its resources are no longer
 /// managed. It cannot be declared, so declaring the target again removes it.
 pub const REAPED: &str = "reaped";
 

@@ -1,6 +1,6 @@
 //! Values as a plan knows them, and as the state stores them.
 //!
-//! A *digest* is the keyed hash by which secrets are compared, and *sealed* means encrypted with the instance key.
+//! A digest is the keyed hash by which secrets are compared, and sealed means encrypted with the instance key.
 
 use crate::{Digest, Json, Leaf, Path, Ref, RowId, Secret, SlotId, Tree};
 use formwork_secret::InstanceKey;

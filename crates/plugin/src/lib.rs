@@ -6,7 +6,7 @@
 //! An author's process needs the feature `serve`: its `main` is one call of `run`. Without features the crate is the
 //! trait alone.
 //!
-//! An *object* is the real thing that a resource stands for, and its *native id* is the provider's id of it. A *target*
+//! An object is the real thing that a resource stands for, and its *native id* is the provider's id of it. A *target*
 //! is a provider configuration: an address and credentials.
 //!
 //! **Architecture invariant:** nothing here knows of stacks or plans. A plugin is told what to do

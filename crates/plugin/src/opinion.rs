@@ -1,5 +1,5 @@
 //! The request and the response of `plan_change`, which asks a provider what a declaration would change. The response
-//! is called an *opinion*.
+//! is called an opinion.
 
 use crate::{Private, PropertyProblem};
 use formwork_model::{FindingCode, Json, NativeId, Path, Secret, TypeName};

@@ -1,6 +1,6 @@
 //! The address of objects inside a group, in Terraform's syntax: `module.net["eu"].aws_subnet.public[0]`.
 //!
-//! A *group* is a resource that stands for many objects, such as a module call.
+//! A group is a resource that stands for many objects, such as a module call.
 
 use std::fmt::{self, Write as _};
 

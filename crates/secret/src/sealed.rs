@@ -1,6 +1,6 @@
 //! Encrypts secrets for storage.
 //!
-//! A *sealed* value is encrypted with the instance key and bound to the record that it belongs to.
+//! A sealed value is encrypted with the instance key and bound to the record that it belongs to.
 
 use std::fmt;
 

@@ -232,7 +232,7 @@ impl Resolver<'_> {
 
 /// For `name` in `object.view.name`, returns the class of `object`.
 ///
-/// A *view* is a hidden property whose class mirrors its owner's properties as hidden ones, as `res` does in
+/// A view is a hidden property whose class mirrors its owner's properties as hidden ones, as `res` does in
 /// `bucket.res.arn`. Both classes must be in one module.
 fn owner_of_view(property: &Declaration) -> Option<Node> {
     let module = &property.module;

@@ -25,7 +25,7 @@ pub trait Sources {
 /// The most source text whose trees are kept.
 const MAX_BYTES: usize = 8 << 20;
 
-/// A cache of parsed modules by URI, which evicts the least recently used. A *stamp* identifies a version of a text,
+/// A cache of parsed modules by URI, which evicts the least recently used. A stamp identifies a version of a text,
 /// as a modification time does: a module is read again when its stamp changes.
 pub struct Cache<Stamp> {
     /// Each module with its stamp and the time of its last use.

@@ -2,7 +2,7 @@
 //!
 //! A layout is a flat list of pieces with brackets for groups and indentation, so that neither building
 //! nor printing it recurses. A group is printed on one line if it fits and nothing in it must break. Otherwise it is
-//! *broken*: each optional line break directly in it is taken. Text after a group does not count towards its width.
+//! broken: each optional line break directly in it is taken. Text after a group does not count towards its width.
 
 /// The longest line that the printer tries to keep to.
 const MAX_WIDTH: usize = 100;

@@ -6,7 +6,7 @@
 //!
 //! # Terms
 //!
-//! - A *group* is printed on one line if it fits; otherwise each of its optional line breaks is taken.
+//! - A *layout group* is printed on one line if it fits; otherwise each of its optional line breaks is taken.
 
 mod builder;
 mod layout;

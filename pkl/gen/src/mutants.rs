@@ -1,4 +1,4 @@
-//! Mutation testing: checks that generated programs detect *mutants*, which are deliberate bugs in the evaluator.
+//! Mutation testing: checks that generated programs detect mutants, which are deliberate bugs in the evaluator.
 
 use crate::answer::{Implementation, ProgramOutput, difference};
 use crate::choices::Choices;

@@ -1,6 +1,6 @@
 //! Resolves dependency notation (`@name/path`) in the modules of a project and of packages.
 //!
-//! A *local* dependency is another project on this machine. A *mirror* supplies a package in place of a download.
+//! A local dependency is another project on this machine. A mirror supplies a package in place of a download.
 
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};

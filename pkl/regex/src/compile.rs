@@ -10,7 +10,7 @@ use crate::set::{self, CharSet};
 /// One step of the machine. Addresses are indices of instructions, registers those of
 /// [`Program::registers`]; the first registers hold the starts and ends of the groups.
 ///
-/// A *choice* is an entry of the backtracking stack. A field named `height` is a register that holds a height of that
+/// A choice is an entry of the backtracking stack. A field named `height` is a register that holds a height of that
 /// stack, and one named `place` is a register that holds a position in the text.
 #[derive(Clone, Debug)]
 pub(crate) enum Inst {

@@ -1,7 +1,7 @@
 //! The backtracking machine, which runs a compiled regular expression over a text. It never recurses.
 //!
 //! Its state is a pair of `pc`, the index of an instruction, and `pos`, a byte offset in the text. When an instruction
-//! fails, the machine resumes from the newest entry of its stack of *choices*.
+//! fails, the machine resumes from the newest entry of its stack of choices.
 
 use unicode_segmentation::{GraphemeCursor, UnicodeSegmentation as _};
 

@@ -1,6 +1,6 @@
 //! Formats the results of Pkl test modules as text, as the official `pkl test` does.
 //!
-//! A test is a named *group* of facts or examples. A group is *written* if there was no expected output to compare it
+//! A test is a named group of facts or examples. A group is written if there was no expected output to compare it
 //! with, so that its own output is saved as the expected one.
 
 use std::fmt::Write as _;

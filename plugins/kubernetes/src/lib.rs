@@ -11,7 +11,9 @@
 //!   after them.
 //! - A *mark* is an annotation or a label that tells Helm, Argo CD or Flux how to treat an object, such as not to
 //!   delete it.
-//! - A *user* of a namespace is a resource with `createNamespace` that found it already there.
+//! - A *namespace user* is a resource with `createNamespace` that found it already there.
+//! - A *generated value* is one that a chart renders differently each time, such as a random password. Its *pattern* is
+//!   its fixed text and the shapes of its generated parts.
 
 mod calls;
 mod capabilities;

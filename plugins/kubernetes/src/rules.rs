@@ -1,4 +1,4 @@
-//! Facts about a declared object that the planner needs beyond its schema: its *tier* (its place in the order in which
+//! Facts about a declared object that the planner needs beyond its schema: its tier (its place in the order in which
 //! a cluster's objects are applied), its id and its secret fields. No I/O.
 
 use crate::helm::phase::{self, Stage};

@@ -1,7 +1,7 @@
 //! The `LOCAL` plugin: files, random values, keys and certificates below one directory of this machine.
 //!
-//! A *target* (a provider configuration) names the directory, which is its *root*. Files, directories and links are at
-//! their paths in it. Random values, keys and certificates exist nowhere else, so each is a *record*: a file in
+//! A *target* (a provider configuration) names the directory, which is its root. Files, directories and links are at
+//! their paths in it. Random values, keys and certificates exist nowhere else, so each is a record: a file in
 //! `.formwork/` below the root, which only the plugin's user can read.
 //!
 //! **Architecture invariant:** files are reached by `confined` alone, which never leaves the root. No

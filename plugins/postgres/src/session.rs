@@ -1,6 +1,6 @@
 //! The connection and the transaction of one call.
 //!
-//! A *borrowed role* is one that the target's user has granted itself for this transaction. A *loan* is the statement
+//! A borrowed role is one that the target's user has granted itself for this transaction. A loan is the statement
 //! that revokes it again.
 
 use crate::failure::{Failure, is_lost};

@@ -9,11 +9,14 @@
 //! # Terms
 //!
 //! - A *target* is a provider configuration: an address and credentials.
-//! - *Private bytes* are the provider's state of an object, or a module's Terraform state. Formwork stores them unread,
-//!   and passes them back with each call.
 //! - A *receipt* is a local file that records the start and the outcome of a change under its client token, so that the
 //!   outcome can be recovered after a crash.
 //! - A *doubt* is an object that a killed run of a module may have created without saving it in the state.
+//! - The *bridge* is the plugin that answers each of Formwork's calls with a few calls to a Terraform provider.
+//! - A *loan* is one connection through which a module's run uses a provider process of the bridge.
+//! - A *respelling* turns null into a zero value (`""`, `0`, `false` or an empty collection), or back.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod bridge;
 mod calls;

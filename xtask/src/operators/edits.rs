@@ -1,7 +1,7 @@
 //! `cargo xtask sweep edits --sources DIR`: random edits and upgrades of real Kubernetes operators.
 //!
-//! A *set* is one operator in two releases, and its *source* is the Pkl declaration of its chart or manifests. The
-//! expected objects are those that Helm or kubectl installs for the release (the *references*), with the edits applied.
+//! A set is one operator in two releases, and its source is the Pkl declaration of its chart or manifests. The
+//! expected objects are those that Helm or kubectl installs for the release (the references), with the edits applied.
 
 use super::project::{APPLY, Project};
 use super::sets::{Choice, Set};

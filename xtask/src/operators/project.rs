@@ -1,4 +1,4 @@
-//! A Formwork project with two releases of a Kubernetes operator (a *set*), and an empty cluster. The set's *forma* is
+//! A Formwork project with two releases of a Kubernetes operator (a set), and an empty cluster. The set's *forma* is
 //! the Pkl file that declares it.
 
 use super::Error;

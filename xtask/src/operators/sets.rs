@@ -1,5 +1,5 @@
-//! The Kubernetes operators that are tested (*sets*), and the objects that Helm or kubectl installs for each
-//! (*references*).
+//! The Kubernetes operators that are tested (sets), and the objects that Helm or kubectl installs for each
+//! (references).
 
 use super::Error;
 use super::site::Site;

@@ -1,6 +1,6 @@
 //! Gathers the manual's pages from all over the repository into one book, and rewrites their links to match.
 //!
-//! A *chapter* is a page that the navigation lists, or an error page. An *attachment* is any other file or folder that a
+//! A chapter is a page that the navigation lists, or an error page. An attachment is any other file or folder that a
 //! chapter links to. The attachments' own links add nothing more, or the book would hold most of the repository.
 
 use super::{Files, text};

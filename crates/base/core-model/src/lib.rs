@@ -11,8 +11,19 @@
 //! - A *deposed* object has been replaced, but not yet deleted.
 //! - A *group* is one resource that stands for many objects, such as a call of a Terraform module.
 //! - A *generator* is a resource whose secret value Formwork generates at random, or *draws*.
-//! - A *patch* is a step's list of property changes.
+//! - A step's patch is its list of property changes.
 //! - A *slot* is a named place for one secret of an operation or a row.
+//! - The *ledger* is the SQLite or PostgreSQL database that holds the state, the history and the users.
+//! - A *tombstone* is the row of a deleted resource. To *forget* an object is to remove it from the state without
+//!   deleting it.
+//! - A *sealed* value is encrypted with the instance key. A *digest* is the keyed hash by which a secret is compared.
+//! - *Private bytes* are a plugin's own opaque state for an object. They are stored encrypted.
+//! - A *place* is the account, cluster, server or directory that a target leads to. The plugin reports its id, the
+//!   scope.
+//! - A *tier* is an object's rank in the order in which its target's objects are created.
+//! - A *hook* is a job, such as a Helm `pre-upgrade` hook, that a step runs besides its own change.
+//! - A *spelling* is one of the properties through which an object's content, such as a file's text, can be declared.
+//! - A row's *texts* are the declarations of its strings that contain references.
 
 mod co_owned;
 mod desired;

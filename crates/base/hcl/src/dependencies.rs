@@ -1,6 +1,6 @@
 //! Finds the dependencies between the resources and data sources of a module and of those that it calls.
 //!
-//! A reference may lead through locals, variables, outputs and module calls. Each of those is a *symbol* here, with an
+//! A reference may lead through locals, variables, outputs and module calls. Each of those is a symbol here, with an
 //! address such as `module.net.local.zones`, and only resources and data sources remain in the result.
 
 use crate::{Configuration, TopLevelBlock};

@@ -10,6 +10,7 @@
 //!
 //! - An *explicit action* is one, such as `stacks:EmergencyApply`, that only a statement with its exact name allows;
 //!   neither a wildcard nor the admin role does.
+//! - An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
 
 mod confine;
 mod context;

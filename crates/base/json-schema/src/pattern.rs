@@ -1,4 +1,4 @@
-//! Estimates the cost (the *weight*) of compiling a schema's regular expressions, without compiling them.
+//! Estimates the cost of compiling a schema's regular expressions, without compiling them.
 
 use formwork_model::Json;
 use regex_syntax::ParserBuilder;

@@ -1,4 +1,4 @@
-//! Prints a plan's *refusals*: the errors that the server would return if the plan were run.
+//! Prints a plan's refusals: the errors that the server would return if the plan were run.
 
 use crate::error::CommandError;
 use crate::exit::Exit;

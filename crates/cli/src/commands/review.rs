@@ -1,6 +1,6 @@
 //! `review`, and the last step of a command with `--submit`.
 //!
-//! A *requirement* makes a stack's changes need a review.
+//! A requirement makes a stack's changes need a review.
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;

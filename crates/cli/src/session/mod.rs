@@ -1,6 +1,6 @@
 //! A command's connection to a server. It wraps the client library's session, and adds progress and signal handling.
 //!
-//! If no server is running, the session is *embedded*: this process serves its own requests and runs their operations.
+//! If no server is running, the session is embedded: this process serves its own requests and runs their operations.
 
 pub(crate) mod lock_wait;
 mod signals;

@@ -20,7 +20,7 @@ pub(super) fn lines(text: &str, screen: Option<usize>) -> String {
     text.split('\n').map(|line| broken(line, screen)).collect::<Vec<_>>().join("\n")
 }
 
-/// Breaks one line. A *phrase*, which ends at a wider gap or with `·`, stays whole if a line can hold it.
+/// Breaks one line. A phrase, which ends at a wider gap or with `·`, stays whole if a line can hold it.
 fn broken(line: &str, screen: usize) -> String {
     if visible_columns(line) <= screen {
         return line.to_owned();

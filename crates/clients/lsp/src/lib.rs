@@ -12,7 +12,7 @@
 //!
 //! # Terms
 //!
-//! - An *entry* is a forma that a check evaluates, as opposed to a module that it imports.
+//! - An *entry forma* is a forma that a check evaluates, as opposed to a module that it imports.
 //! - The *live state* is the stored state, with which formae are compared if the user enables that.
 
 #![deny(clippy::print_stdout, clippy::exit)]

@@ -8,7 +8,7 @@
 //!
 //! # Terms
 //!
-//! - The *person* is the user of the assistant.
+//! - The person is the user of the assistant.
 //! - A *source* declares resources. It is a *forma*, which is a Pkl file, or a *template*, which is a YAML or JSON
 //!   document.
 //! - A *formation* is one named deployment of a template.

@@ -1,6 +1,6 @@
 //! The plans that the MCP server keeps between the calls of `plan` and `apply`, and summaries of their changes.
 //!
-//! A plan has *changes* of resources and *settings* of stacks. Targets appear as changes in the pseudo-stack
+//! A plan has changes of resources and settings of stacks. Targets appear as changes in the pseudo-stack
 //! `TARGET_STACK`.
 
 use crate::{Failure, SavedPlan};

@@ -1,5 +1,5 @@
-//! Tests a plugin as its users would use it. A *scenario* is a template that the plugin's author supplies; it is
-//! deployed by Formwork's real control layer, with an in-memory store. A *contract* is a rule that every plugin must
+//! Tests a plugin as its users would use it. A scenario is a template that the plugin's author supplies; it is
+//! deployed by Formwork's real control layer, with an in-memory store. A contract is a rule that every plugin must
 //! obey.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! Describes a resource type, or one of its *blocks* (properties whose value is an object of a class), as the author of
+//! Describes a resource type, or one of its blocks (properties whose value is an object of a class), as the author of
 //! a Pkl file writes it.
 
 use crate::catalog::{Catalog, Entry, TypeKind};

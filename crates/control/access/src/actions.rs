@@ -1,6 +1,6 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 //!
-//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
+//! An SRN is the name of a resource in an access policy. It holds the project, the type and the id.
 
 use crate::authorise::{AccessRequest, forbidden};
 use formwork_core_model::{

@@ -1,6 +1,6 @@
 //! Issues logins after single sign-on, lists and ends logins of any kind, and describes the caller.
 //!
-//! A *login* is a stored session with a bearer token. Its holder is a user, or the sign-on rule that a CI job acts as.
+//! A login is a stored session with a bearer token. Its holder is a user, or the sign-on rule that a CI job acts as.
 
 use crate::Authoriser;
 use crate::authorise::{AccessRequest, may};

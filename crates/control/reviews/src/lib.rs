@@ -4,6 +4,10 @@
 //! where operations start, in [`formwork_deploy::approval`].
 //!
 //! The terms that all use cases share are defined in [`formwork_services`].
+//!
+//! # Terms
+//!
+//! - A *requirement* makes a stack's changes need a review. To *lift* it is to remove or weaken it.
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 

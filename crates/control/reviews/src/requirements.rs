@@ -1,4 +1,4 @@
-//! Makes a stack require approval, and *lifts* (removes or weakens) that requirement. Only a lift needs a review.
+//! Makes a stack require approval, and lifts (removes or weakens) that requirement. Only a lift needs a review.
 
 use crate::Reviews;
 use crate::proposal::Request;

@@ -1,6 +1,6 @@
-//! Plans a *proposal* (a change to be approved) and stores it as a pending review.
+//! Plans a proposal (a change to be approved) and stores it as a pending review.
 //!
-//! A review's *source* is the key of its origin, such as a branch. A later submission of that source supersedes it.
+//! A review's source is the key of its origin, such as a branch. A later submission of that source supersedes it.
 
 use crate::coverage::Coverage;
 use crate::proposal::{Proposal, Proposed, Request};

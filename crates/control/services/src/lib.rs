@@ -7,29 +7,21 @@
 //!   It is one stack. A formation's *revision* is the template and the parameters of one earlier successful deploy.
 //! - A *front end* is the code for formae or for templates, which turns a source into a plan.
 //! - An *operation* is one execution of a plan.
-//! - A *row* is the state's record of one resource or target.
 //! - An object's `sent` has the properties of its last write, and its `echo` has the provider's response.
-//! - *Private bytes* are a plugin's own opaque state for an object. They are stored encrypted.
-//! - A *deposed* object has been replaced, but not yet deleted.
 //! - An object is *unmanaged* if no resource declares it.
 //! - *Drift* is a change to an object that was made outside Formwork.
 //! - An *observation* is the result of reading one object.
-//! - A *target* is a provider configuration: an address and credentials. It is *reaped* when it has stayed unreachable,
+//! - A *target* is a provider configuration: an address and credentials. It is reaped when it has stayed unreachable,
 //!   so that its resources are no longer managed.
-//! - A *place* is the account, cluster, server or directory that a target leads to. Its *scope* is the id that the
-//!   plugin reports for it.
 //! - A *root* is a local directory in which a target keeps its objects.
-//! - A *group* is one resource that stands for many objects, such as a *call*, which runs a Terraform module.
-//! - A *generator* is a resource that holds a random secret, such as a password or a key pair. It *draws* when it
-//!   produces a new value.
 //! - A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
 //! - A *reconcile* is an apply that deletes the undeclared resources of its stacks, and a *patch* is one that keeps
-//!   them. The *patch* of a step is its list of changes at property paths.
-//! - The *safeguards*, or *flags*, of a resource are `protect` and `retain`.
-//! - A *restore* is the operation that undoes a failed apply, with `--on-failure restore`. A task *attends* an apply
-//!   while it is responsible for restoring it. A store is also said to be restored from a backup.
+//!   them. The patch of a step is its list of changes at property paths.
+//! - The *safeguards*, or flags, of a resource are `protect` and `retain`.
+//! - A *restore* is the operation that undoes a failed apply, with `--on-failure restore`. A store
+//!   is also said to be restored from a backup.
 //! - A *guard* is one check of a plan before it runs.
-//! - A *guarded* stack is one that requires approval. Its objects are called guarded too. A *review* is a plan that was
+//! - A *guarded stack* is one that requires approval. Its objects are called guarded too. A *review* is a plan that was
 //!   submitted for approval.
 //! - An *effect* is something that a request does and that needs a permission. It is *covered* once it is authorised
 //!   and added to the caller's clearance.

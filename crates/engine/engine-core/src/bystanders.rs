@@ -1,4 +1,4 @@
-//! Fails an operation if one of its deletes has damaged a *bystander*: an object that was meant to stay.
+//! Fails an operation if one of its deletes has damaged a bystander: an object that was meant to stay.
 //!
 //! Two objects of a provider can overlap although nothing shows it, as two grants on one table do. The driver therefore
 //! reads the others before the deletes and again at the end. The check is repeated after a crash, so it has no record.

@@ -1,6 +1,6 @@
 //! The creates that need `--adopt` or `--discard`, and the names by which those refer to a resource.
 //!
-//! A *decision* is the user's statement of the outcome of a create that was interrupted.
+//! A decision is the user's statement of the outcome of a create that was interrupted.
 
 use crate::unknown_outcome::{findable, original_cause};
 use formwork_core_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step};

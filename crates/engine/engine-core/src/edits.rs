@@ -1,6 +1,6 @@
 //! The steps of a state edit. They need no call and no read, so all of them are settled in one batch.
 //!
-//! A *state edit* changes rows without touching their objects.
+//! A state edit changes rows without touching their objects.
 
 use crate::progress::Progress;
 use formwork_core_model::{EditRole, ErrorCode, Failure, Object, Outcome, Step, StepId};

@@ -1,6 +1,6 @@
 //! The order of an apply with a restore, and of that restore: their deletes wait for the other steps of all stacks.
 //!
-//! A *restore* is a second operation that undoes a failed apply. The *last steps* are the deletes that wait.
+//! A *restore* is a second operation that undoes a failed apply. The last steps are the deletes that wait.
 
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{Plan, StepId};

@@ -1,4 +1,4 @@
-//! Executes one plan (an *operation*) as a state machine without I/O. The caller, or *driver*, feeds it [`Input`]s, and
+//! Executes one plan (an *operation*) as a state machine without I/O. The caller, or driver, feeds it [`Input`]s, and
 //! gets back [`Batch`]es of journal records to commit and of actions to start.
 //!
 //! **Architecture invariant:** every record of a batch is durable before any action of that batch starts.
@@ -9,14 +9,12 @@
 //!
 //! # Terms
 //!
-//! - A *row* is the state's record of one resource. Its *generation* rises with each effect on its object, and is part
-//!   of its idempotency tokens.
 //! - An object's `sent` has the properties of its last write, and its `echo` has the provider's response.
-//! - A *deposed* object has been replaced, and waits for a *cleanup* step to delete it.
 //! - A *track* is the progress of one step, or of its undo; a `TrackKey` identifies it. To *settle* a step or a track
 //!   is to record its final outcome.
 //! - An *undo* reverts one step in a rollback, by deleting the object that the step created.
-//! - A step's *guard* is the state that the plan expects its object to be in.
+//! - A *row generation* is a number that rises with each effect on the row's object. It is part of its idempotency tokens.
+//! - A *cleanup* is the step that deletes a deposed object.
 //! - A step is *idle* if it runs only when a value that it refers to has changed, and none has.
 //! - A *permit* is the driver's permission to make a call, within its concurrency and rate limits.
 //! - An *intent* is the journal's record of a call. It is written before the call is made, and stays open until the
@@ -24,8 +22,12 @@
 //! - A call or its step is *in doubt* while one of its attempts may or may not have had an effect.
 //! - A *receipt* is a local record of a call to a Terraform provider.
 //! - A *leak* is an object whose delete has failed without failing the operation.
-//! - A *slot* is either one unit of the operation's concurrency limit, or the place of one encrypted secret.
 //! - A *fill* tells the driver how to build the secret at one path, just before the call.
+//! - A *step permit* is one unit of the operation's own concurrency limit.
+//! - A guard's *baseline* is the fingerprint of the object as the plan read it.
+//! - A *state edit* changes rows without touching their objects.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod answer;
 mod backoff;

@@ -3,7 +3,7 @@
 //! The result depends only on the plan, on the ends of its steps, and on objects that the rollback leaves alone. So a replay
 //! finds the same, however many undos have run.
 //!
-//! A type with *tiers*, such as a Kubernetes kind, is ordered by rank, because its objects name each other without
+//! A type with tiers, such as a Kubernetes kind, is ordered by rank, because its objects name each other without
 //! references.
 
 use crate::durable_state::OutcomeKind;

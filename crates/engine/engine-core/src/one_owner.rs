@@ -4,7 +4,7 @@
 //! delete, cleanup and undo, the driver searches the stored rows for other owners. Those rows are committed with the
 //! journal, and the search is repeated after a crash, so it needs no record of its own.
 //!
-//! To *forget* an object is to remove it from its row without deleting it.
+//! To forget an object is to remove it from its row without deleting it.
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;

@@ -1,7 +1,7 @@
 //! Steps of types whose provider takes part in planning: the check before an update, data sources, and token
 //! scopes.
 //!
-//! A *token* is a call's idempotency token. A token's last bytes can name a *scope*, outside which the call's receipt
+//! A token is a call's idempotency token. A token's last bytes can name a scope, outside which the call's receipt
 //! cannot be found.
 
 use crate::SecretFill;

@@ -1,6 +1,6 @@
 //! Builds the reads of a step's object, and judges what they show.
 //!
-//! A guard's *baseline* is the fingerprint of the object as the plan read it.
+//! A guard's baseline is the fingerprint of the object as the plan read it.
 
 use crate::ReadCall;
 use crate::durable_state::OutcomeKind;

@@ -1,6 +1,6 @@
 //! Orders the undos of a rollback, dependents first and newest first, and decides which objects must stay.
 //!
-//! An object is *held* if it must stay because a dependent step, its *holder*, was not undone.
+//! An object must stay if a step that depends on it was not undone.
 
 use crate::barriers::{self, Barriers};
 use crate::durable_state::{OutcomeKind, Track, TrackKey};

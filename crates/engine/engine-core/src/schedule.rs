@@ -1,10 +1,10 @@
 //! Decides which step may start, using in-degree counters, waves, serial lanes and ready sets, in O(V+E) over
 //! a whole operation. The schedule is volatile, and rebuilt from the durable state.
 //!
-//! A *wave* is a group of a stack's steps that must all end before the next wave starts. A *serial lane* holds the
+//! A wave is a group of a stack's steps that must all end before the next wave starts. A serial lane holds the
 //! steps of a wave whose types run one at a time.
 //!
-//! A *follower* waits only until the provider has accepted another step's call, and not for that step to succeed.
+//! A follower waits only until the provider has accepted another step's call, and not for that step to succeed.
 
 use crate::barriers::{self, Barriers};
 use crate::delete_guard::DeleteGuard;

@@ -1,7 +1,7 @@
 //! The properties that a step sends: its inputs with references resolved against the rows, in the form that the
 //! ledger stores, and the slots where the driver fills in secrets.
 //!
-//! The *ledger* is Formwork's state. It stores a secret as a digest, or *sealed* (encrypted) in a slot. An *opaque*
+//! The ledger is Formwork's state. It stores a secret as a digest, or sealed (encrypted) in a slot. An opaque
 //! reference is one that is declared secret.
 
 mod computed;

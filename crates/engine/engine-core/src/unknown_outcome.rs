@@ -1,6 +1,6 @@
 //! The rules for a call whose outcome is unknown: it may or may not have had an effect.
 //!
-//! A call *lands* when it takes effect, which it can do until its `not_after` plus the type's settle time. A `Resolve`
+//! A call can take effect until its `not_after` plus the type's settle time. A `Resolve`
 //! step deals with an intent that an earlier operation left open.
 
 use crate::durable_state::TrackKey;

@@ -1,7 +1,7 @@
 //! Creates that took effect, but whose objects were not seen to become ready. Such an object is kept, and the next
 //! plan updates it in place, which waits for it again.
 //!
-//! A *tainted* object, by contrast, is known to be broken, and the next plan replaces it.
+//! A tainted object, by contrast, is known to be broken, and the next plan replaces it.
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;

@@ -5,8 +5,6 @@
 //! a read or a poll decides its outcome.
 //!
 //! Parking is not journaled, so a server that takes over after a second crash runs the whole plan.
-//!
-//! A call is *withheld* if it must not be sent for this reason.
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;

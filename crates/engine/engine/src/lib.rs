@@ -9,23 +9,15 @@
 //!
 //! # Terms
 //!
-//! - An *operation* is one execution of a plan. Its *lease* is a lock with an expiry time, which entitles one process
-//!   to run it and to commit for it.
-//! - The *ledger* is Formwork's state, and a *row* is its record of one resource or target.
 //! - An object's `sent` has the properties of its last write, and its `echo` has the provider's response.
-//! - *Private bytes* are a plugin's own opaque state for an object.
-//! - A *deposed* object has been replaced, but not yet deleted.
-//! - A *group* is one resource that stands for many objects, such as a call of a Terraform module.
-//! - A *place* is the account, cluster, server or directory that a target leads to. Its *scope* is the id that the
-//!   plugin reports for it.
-//! - A *turn* of an operation is one batch of its records, which is committed as a whole. A call's *turn* is its share
-//!   of a concurrency limit.
-//! - A *permit* allows one call, and an *intent* is the journal's record of that call until its outcome is known.
-//! - A *question* asks a provider to plan one change, or to read a data source. Its answer is an *opinion*.
-//! - A *slot* is a named secret of a row or an operation, which is stored encrypted.
-//! - A *fill* lists the pieces, such as slots and literal text, that make up the secret at one path of a call.
 //! - To *conceal* a value is to replace it with its digest, which is the form that is stored. *Secret places* are the
 //!   paths at which an object's properties are concealed.
+//! - A deleted object's *contents* are the other objects that are lost with it.
+//! - A *claim* reserves an object, or its name, for one row.
+//! - A *turn* of an operation is one batch of its records, which is committed as a whole.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
+//! Those of one operation, such as permit, intent and fill, are defined in `formwork_engine_core`.
 
 mod calls;
 mod concurrency;

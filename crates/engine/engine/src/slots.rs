@@ -3,7 +3,7 @@
 //! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
 //! need the plaintext again stores it under `row:<row>:<slot>`.
 //!
-//! To *seal* is to encrypt, and to *open* is to decrypt.
+//! To seal is to encrypt, and to open is to decrypt.
 
 use formwork_core_model::reserved::PLAN_SLOT;
 use formwork_core_model::{

@@ -1,7 +1,7 @@
 //! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
 //! decrypted.
 //!
-//! A credential is *renewed* by reading the data source that supplied it again.
+//! A credential is renewed by reading the data source that supplied it again.
 
 use crate::concurrency::Requester;
 use crate::secrets::fetch::SecretFetcher;

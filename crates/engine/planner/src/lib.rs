@@ -14,17 +14,17 @@
 //!
 //! # Terms
 //!
-//! - A *row* is the state's record of one resource. A *base* is the revision of a row that a plan was made from.
 //! - An object's `sent` has the properties of its last write, and its `echo` has the provider's response.
-//! - A *group* is one resource that stands for many objects, such as a call of a Terraform module.
 //! - The *change rule* decides between an update, a replacement and nothing.
-//! - A *patch* is a list of property changes.
 //! - An *opinion* is a provider's answer to a question: its own plan or dry run for one resource, or the values of a
 //!   data source.
-//! - A *guard* is a step's precondition: the check, just before its call, that the object is still as the plan saw it.
+//! - A *step guard* is a step's precondition: the check, just before its call, that the object is still as the plan saw it.
 //! - The steps of a stack run in *waves*: each waits for all steps of the lower waves.
-//! - A *digest* is the keyed hash by which a secret is compared. The state has a secret only in that form.
-//! - A *slot* is a named place for one secret of an operation or a row.
+//! - A *base* is the revision of a row that a plan was made from.
+//! - A *question* asks a provider to plan one change, or to read a data source.
+//! - A *co-owned* collection is a list or map property to which other parties also add members, the *foreign* ones.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod change;
 mod check;

@@ -1,7 +1,7 @@
 //! The declared properties that name an object. A declaration with the same values means the same object, whatever its
 //! label is.
 //!
-//! The *native id* is the provider's id of an object. A *place key*, such as a region, says only where an object is.
+//! The *native id* is the provider's id of an object. A place key, such as a region, says only where an object is.
 
 use formwork_core_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
 use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};

@@ -9,14 +9,13 @@
 //!
 //! # Terms
 //!
-//! - The *ledger* is Formwork's state, and a *row* is its record of one resource. A *tombstone* is the row of a deleted
-//!   one.
 //! - A *lease* is an operation's lock, which expires unless it is renewed. Its *fence* is a number that rises with each
 //!   new holder, so that the writes of an earlier one are rejected.
-//! - A *slot* holds one encrypted (*sealed*) secret.
-//! - An *object* is a JSON document in the store, such as the record of a stack. It has unique keys, and links to other
+//! - A *stored object* is a JSON document in the store, such as the record of a stack. It has unique keys, and links to other
 //!   objects.
 //! - An *in-process type* is a resource type whose objects Formwork keeps in its own store, such as an agent.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod api;
 pub mod backend;

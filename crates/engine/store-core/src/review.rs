@@ -1,6 +1,6 @@
 //! The parts of a review's record that restores, pruning and webhooks read. `formwork-deploy` defines the rest.
 //!
-//! A *review* is a plan that was submitted for approval.
+//! A review is a plan that was submitted for approval.
 
 use crate::{StoredObject, UnreadableRecord};
 use formwork_core_model::OperationStatus;

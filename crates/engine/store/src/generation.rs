@@ -1,6 +1,6 @@
 //! Detects a SQLite store that was copied without its write-ahead log, or replaced by an older copy.
 //!
-//! The file's header holds a *generation* (SQLite's `user_version`), which rises at each checkpoint. While the log is in
+//! The file's header holds a generation (SQLite's `user_version`), which rises at each checkpoint. While the log is in
 //! use, the file itself has an odd generation and the log has the next even one. So anything that reads both sees an
 //! even number, and a copy of the file alone shows an odd one. A marker file beside the store repeats the generation.
 

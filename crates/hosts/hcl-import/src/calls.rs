@@ -1,6 +1,6 @@
 //! Translates module calls and providers. A state has none of their arguments, so Terraform gives the missing values.
 //!
-//! A *question* is an HCL expression that the caller evaluates with `terraform console`, before it asks for the next
+//! A question is an HCL expression that the caller evaluates with `terraform console`, before it asks for the next
 //! draft.
 
 use crate::bodies::{BodyLocation, members};

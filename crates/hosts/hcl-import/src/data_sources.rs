@@ -1,6 +1,6 @@
 //! Decides which data sources are looked up, and translates the attributes of those.
 //!
-//! A *reference* is resolved only during the apply. A reference is better than a lookup where it is enough, since it
+//! A reference is resolved only during the apply. A reference is better than a lookup where it is enough, since it
 //! needs no provider during evaluation. So a data source becomes a lookup only if that saves an expression from being
 //! replaced by its value.
 

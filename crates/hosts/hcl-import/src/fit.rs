@@ -1,6 +1,6 @@
 //! Writes a term as the value of a property. Terraform converts values to the type that it needs, and Pkl does not.
 //!
-//! To *fit* a [`Term`] is to convert it to the [`Shape`] that the property has.
+//! To fit a [`Term`] is to convert it to the [`Shape`] that the property has.
 
 use crate::expressions::needs_value;
 use crate::names::string;

@@ -1,6 +1,6 @@
 //! Translates the outputs of other states into lookups of the stack that has them, or else into variables.
 //!
-//! *Steps* are the attributes and indices that follow a name, and a *holder* is the attribute of the data source that
+//! `steps` are the attributes and indices that follow a name, and `holder` is the attribute of the data source that
 //! holds the outputs.
 
 use crate::data_sources::LOOKUP_SITE;

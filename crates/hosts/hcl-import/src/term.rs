@@ -1,6 +1,6 @@
 //! A translated expression ([`Term`]), or the reason why an expression has no translation ([`Gap`]).
 //!
-//! A term's *frame* is the literal text that its code reveals. It decides whether the term may be written as a secret.
+//! A term's frame is the literal text that its code reveals. It decides whether the term may be written as a secret.
 //!
 //! Every list is a `Listing` and every map or object a `Mapping`. The code is on one line, so that a string can interpolate it.
 

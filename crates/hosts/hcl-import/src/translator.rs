@@ -1,6 +1,6 @@
 //! The [`Translator`], which holds the state of one translation. The other modules add its methods.
 //!
-//! A *symbol* stands in the text for a name that is chosen at the end.
+//! A symbol stands in the text for a name that is chosen at the end.
 
 use crate::arguments::DirectReads;
 use crate::data_sources::{DataSourceChoices, DataSourceFindings};

@@ -1,6 +1,6 @@
 //! Fetches one module package from a registry, a repository or a web server.
 //!
-//! A *pointer* is a response that names another source.
+//! A pointer is a response that names another source.
 
 use crate::source::join;
 use crate::{ModuleError, Origin, Source, git};

@@ -1,7 +1,7 @@
 //! The static checks that follow from a type's schema: unknown and missing properties, JSON types and allowed values.
 //! The messages match those for templates. Each type checks its own list elements and object members.
 //!
-//! A *bag* is the JSON object that holds an object's properties.
+//! A bag is the JSON object that holds an object's properties.
 
 use crate::definition::{LABEL, TypeEntry};
 use crate::findings::Findings;

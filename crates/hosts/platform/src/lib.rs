@@ -24,8 +24,9 @@
 //! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
 //! - A *formation* is one named deployment of a *template*, which is a YAML or JSON document that declares resources.
 //! - A *refusal* is an error that changed nothing.
-//! - A *sealed* value is an encrypted one.
 //! - The *system part* of a stored object is its map `system`, which only the server writes.
+//!
+//! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod automation;
 mod bag;

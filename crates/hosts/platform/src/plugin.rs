@@ -1,5 +1,5 @@
 //! The platform as a resource plugin, through which deploys manage its objects. Each call is one transaction. The
-//! *fence* rejects a caller that has lost its stack's lease, and the idempotency *token* makes a repeated call return
+//! fence rejects a caller that has lost its stack's lease, and the idempotency token makes a repeated call return
 //! the first one's outcome.
 
 use crate::bag::Completeness;

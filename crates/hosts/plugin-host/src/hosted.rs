@@ -1,11 +1,11 @@
 //! Implements `ResourcePlugin` for a plugin process. Each call is one request and one response.
 //!
 //! Whatever the process does, a call ends within its deadline, with a response or one of four errors:
-//! *unavailable* if nothing was sent; *lost* if the process died; *deadline* if it did not respond in time;
-//! *nonsense* if its response is invalid. The engine decides how to handle each.
+//! unavailable if nothing was sent; lost if the process died; deadline if it did not respond in time;
+//! nonsense if its response is invalid. The engine decides how to handle each.
 //!
 //! Before a request with secrets is sent, the log redactor learns them, so that they are masked in the process's
-//! output. *Private bytes* are opaque data that a plugin stores with an object.
+//! output. Private bytes are opaque data that a plugin stores with an object.
 
 mod checks;
 mod optional;

@@ -21,7 +21,6 @@
 //! - A *descriptor* is the evaluated Pkl schema of one type.
 //! - A *host setting* is a setting of a target that names a part of the server's machine.
 //! - A *receipt* is a plugin's local record of a call, from which it recovers the outcome after a crash.
-//! - An *extract* is source code that Formwork generates from existing resources.
 
 mod built_in;
 mod error;

@@ -1,6 +1,6 @@
 //! Loads all plugins of a host, and serves as the catalogue of their resource types.
 //!
-//! A plugin is installed as a program, built into Formwork, or indexed. Its *announcement* is the description of itself
+//! A plugin is installed as a program, built into Formwork, or indexed. Its announcement is the description of itself
 //! that its process sends in the handshake.
 
 mod indexed;

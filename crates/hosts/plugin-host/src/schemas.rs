@@ -1,6 +1,6 @@
 //! The plugins' schemas as Pkl packages, which a user's Pkl files import.
 //!
-//! Finds their files and API versions, and evaluates their types and the *shapes* of their classes, from which an
+//! Finds their files and API versions, and evaluates their types and the shapes of their classes, from which an
 //! extract is generated. A `Narrowing` selects a part of a schema.
 
 use crate::built_in::Generated;

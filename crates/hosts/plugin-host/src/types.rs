@@ -1,6 +1,6 @@
 //! Converts the descriptors of a plugin's types to the [`Schema`]s that the rest of the program uses.
 //!
-//! A descriptor has a *hint* for each field that says how to treat it. It has more information than a [`Schema`], such
+//! A descriptor has a hint for each field that says how to treat it. It has more information than a [`Schema`], such
 //! as the identifier and whether the type can be extracted, so it is kept beside the schema
 //! ([`PluginTypeRules::descriptor`]).
 

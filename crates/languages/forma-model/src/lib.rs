@@ -14,7 +14,7 @@
 //! # Terms
 //!
 //! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
-//! - A *merged* forma holds the formae of several files, its *parts*, so that they are planned as one.
+//! - A *merged* forma holds the formae of several files, its parts, so that they are planned as one.
 //! - A *formula* is a computation on references, which is evaluated once their values are known.
 
 mod annotations;

@@ -1,7 +1,7 @@
 //! Compares values using the hints of nested keys. This is the counterpart of [`compare`] for types that have hints
 //! inside their properties.
 //!
-//! A *hint* is a schema's statement on how a value is compared and updated, such as that it is a set, or create-only.
+//! A hint is a schema's statement on how a value is compared and updated, such as that it is a set, or create-only.
 
 use super::compare::{Sameness, Secrets, by_index, compare, compare_property, same_if, worst};
 use super::view::{ComparableLeaf, View};

@@ -1,4 +1,4 @@
-//! A borrowed view of a planned or a stored value, so that comparisons need no clones. A *leaf* is a part of such a
+//! A borrowed view of a planned or a stored value, so that comparisons need no clones. A leaf is a part of such a
 //! value that is not plain JSON: a secret, a reference or an unknown.
 
 use crate::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};

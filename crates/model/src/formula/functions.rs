@@ -1,6 +1,6 @@
 //! The functions of a formula, on known values.
 //!
-//! A *formula* is a computation on references and secrets.
+//! A formula is a computation on references and secrets.
 
 use super::error::Problem;
 use super::{Function, documents, patterns};

@@ -1,6 +1,6 @@
 //! Takes one object through create, read, update, list and delete, and checks a contract at each step.
 //!
-//! A contract is a rule that every plugin must obey. Its verdict is *kept* (passed), *broken* or *not tried*.
+//! A contract is a rule that every plugin must obey. Its verdict is kept (passed), broken or not tried.
 
 use super::caller::Caller;
 use super::report::because;

@@ -16,8 +16,6 @@
 //! - An *eval* is a test on a dataset.
 //! - A *firing* is one activation of a trigger, or the queued record of it.
 //! - A *converter* is a tool or an agent that extracts the text of an uploaded file.
-//! - A *lease* is one process's exclusive claim on a record. It expires unless it is renewed.
-//! - The *system part* of a stored object holds the fields that only the server writes.
 
 pub mod approvals;
 mod caller;

@@ -1,4 +1,4 @@
-//! The wire types of commands. A *command* is an operation that applies or destroys a forma.
+//! The wire types of commands. A command is an operation that applies or destroys a forma.
 
 use crate::{ErrorDetail, Time};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! The wire types that summarise a server: a project's resources and their counts, and the installed plugins with their
-//! schemas and versions. A target is *reaped* when it has been unreachable for so long that its resources are no longer
+//! schemas and versions. A target is reaped when it has been unreachable for so long that its resources are no longer
 //! managed.
 
 use crate::{FormaResource, ResourceDrift, Time};

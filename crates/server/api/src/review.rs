@@ -1,4 +1,4 @@
-//! The wire types of reviews, and of the stacks that require them. A *review* is a plan that the server keeps until
+//! The wire types of reviews, and of the stacks that require them. A review is a plan that the server keeps until
 //! people have approved or rejected it.
 
 #![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]

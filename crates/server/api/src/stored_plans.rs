@@ -1,5 +1,5 @@
-//! The reader of stored plans, which derives the members that they lack. A change's *effect* is the action to show and
-//! whether it destroys data. Its *cause* is a chain of sentences (*links*) that say why it is needed, each of a certain
+//! The reader of stored plans, which derives the members that they lack. A change's effect is the action to show and
+//! whether it destroys data. Its cause is a chain of sentences (links) that say why it is needed, each of a certain
 //! kind.
 //!
 //! **Architecture invariant:** no other code reads a plan's sentences or labels. These rules describe plans that exist

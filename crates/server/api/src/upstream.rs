@@ -1,5 +1,5 @@
 //! The values that stacks take from each other, by lookups of outputs and by references. The stack that has such a value
-//! is the *upstream*.
+//! is the upstream.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! The middleware that refuses direct writes to a *guarded* stack or formation: one whose changes require approval.
+//! The middleware that refuses direct writes to a guarded stack or formation: one whose changes require approval.
 //!
 //! **Architecture invariant:** a route with any method but `GET` is refused if its path names a guarded stack or formation,
 //! or one of their objects, unless it is listed here or by its extension. A route whose path has no id must be listed, which

@@ -1,6 +1,6 @@
 //! The resolver, which finds the declarations of names and the types of expressions on demand.
 //!
-//! It lives for one request of the editor. Each inference is a *query* about a node. A query that depends on itself,
+//! It lives for one request of the editor. Each inference is a query about a node. A query that depends on itself,
 //! or takes too long, yields [`Type::Unknown`].
 
 mod expected;

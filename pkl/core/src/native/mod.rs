@@ -15,7 +15,7 @@
 //! ```
 //!
 //! A name is `module#Class.member`, or `module#member` for a member of the module itself, with the
-//! module's full name (`pkl.base`) and the class that *declares* the member. A native is called with:
+//! module's full name (`pkl.base`) and the class that declares the member. A native is called with:
 //!
 //! - `this`: the receiver. It is of the declaring class, or of a subclass.
 //! - `args`: as many as the declaration has parameters, checked to their declared types. A parameter

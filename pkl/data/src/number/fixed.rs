@@ -35,7 +35,7 @@ fn magnitude_to_fixed(magnitude: f64, decimals: usize) -> String {
     format!("{whole}.{fraction:0<decimals$}")
 }
 
-/// The shortest digits that lie *inside* the interval of decimals that read as this number.
+/// The shortest digits that lie inside the interval of decimals that read as this number.
 ///
 /// A decimal exactly between two numbers reads as one of them, yet it does not count here:
 /// `1e23.toFixed(0)` is `99999999999999990000000`.

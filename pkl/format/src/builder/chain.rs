@@ -11,7 +11,7 @@ struct Link {
 }
 
 impl Builder<'_> {
-    /// Emits a chain on one line if it fits, and otherwise with each link on its own line. The *base* is the expression
+    /// Emits a chain on one line if it fits, and otherwise with each link on its own line. The base is the expression
     /// before the first dot. Property accesses before the first call stay on the base's line if they fit.
     pub(super) fn chain(&mut self, expr: ExprId) {
         let (base, links) = self.links(expr);

@@ -5,7 +5,7 @@
 //!
 //! # Terms
 //!
-//! - A *gap* is the white space and comments between two tokens of the source.
+//! - A *token gap* is the white space and comments between two tokens of the source.
 
 mod block;
 mod chain;

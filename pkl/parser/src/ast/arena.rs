@@ -1,5 +1,5 @@
 //! The storage of the syntax tree. Nodes are kept in vectors and referred to by index, so that dropping, cloning and
-//! walking a tree of any depth needs no recursion. An *arena* holds single nodes, and a *pool* holds the
+//! walking a tree of any depth needs no recursion. An arena holds single nodes, and a pool holds the
 //! items of lists.
 
 use std::fmt;

@@ -1,7 +1,7 @@
 //! Rejects a bare `module`, `this` or `outer` where only `const` members may be used. A member access such as
 //! `this.name` is checked by the evaluator instead.
 //!
-//! A *word* is one of these three keywords. The check does not walk the tree: it lists the source ranges (*regions*)
+//! A word is one of these three keywords. The check does not walk the tree: it lists the source ranges (regions)
 //! that affect a word's meaning, and sweeps over words and regions in source order.
 
 use rustc_hash::FxHashSet;

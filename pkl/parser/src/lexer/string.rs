@@ -1,4 +1,4 @@
-//! Splits string literals into tokens (*pieces*): delimiters, runs of text, line ends, escapes and interpolations.
+//! Splits string literals into tokens (pieces): delimiters, runs of text, line ends, escapes and interpolations.
 //!
 //! `pounds` is the number of `#` around a string, as in `#"…"#`. Its escapes need as many after the backslash: `\#n`.
 

@@ -1,4 +1,4 @@
-//! Prepares the parser's input: the tokens without white space and comments (*trivia*), which are reduced to flags.
+//! Prepares the parser's input: the tokens without white space and comments (trivia), which are reduced to flags.
 
 use crate::lexer::Lexer;
 use crate::{Diagnostic, Span, TokenKind};

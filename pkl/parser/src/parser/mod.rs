@@ -1,6 +1,6 @@
 //! The parser's entry points and shared state. It uses recursive descent, with precedence climbing for operators.
 //!
-//! After an error the parser is *panicking*: it reports nothing more and consumes nothing until the loop
+//! After an error the parser is panicking: it reports nothing more and consumes nothing until the loop
 //! over the members of a body or module, or an interpolation, finds a place to go on from.
 
 mod cursor;

@@ -1,6 +1,6 @@
 //! Parses modules, imports, classes and type aliases.
 //!
-//! A *preamble* is the doc comment, annotations and modifiers before a declaration.
+//! A preamble is the doc comment, annotations and modifiers before a declaration.
 
 use super::Parser;
 use super::member::{DANGLING_DOC_COMMENT, Preamble};

@@ -1,6 +1,6 @@
 //! Parses string literals: decodes their escapes, and removes the indentation of multi-line ones.
 //!
-//! A *piece* is a token of the literal as written, or a whole interpolation. A *part* is a node of the tree: a run of
+//! A piece is a token of the literal as written, or a whole interpolation. A part is a node of the tree: a run of
 //! decoded text, or an interpolation.
 
 use super::Parser;

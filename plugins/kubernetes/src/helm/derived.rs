@@ -1,6 +1,6 @@
 //! Renders a chart with the real values of the looked-up fields that it inspects, and finds what depends on them.
 //!
-//! The evidence is a *baseline*: a rendering with guesses in place of those values. Each field that differs from it becomes
+//! The evidence is a baseline: a rendering with guesses in place of those values. Each field that differs from it becomes
 //! a reference to the release's Secret. The record has the guesses, so anyone can repeat the rendering from the baseline.
 
 use super::generated_values::calls::{Run, Scope};

@@ -1,5 +1,5 @@
 //! The result of a function that reads the characters of a stand-in would not be Helm's. So every call that is not known to
-//! be harmless is checked, and such an *inspection* ends the rendering. No I/O.
+//! be harmless is checked, and such an inspection ends the rendering. No I/O.
 
 use super::generated_values::copies::stand_ins_in;
 use base64::Engine as _;

@@ -1,6 +1,6 @@
 //! Turns the renderings of a chart into the objects to declare, by Helm's conventions. No I/O.
 //!
-//! Formwork adds up to three resources: the two phases, and a Secret that keeps the *generated* values, which differ at
+//! Formwork adds up to three resources: the two phases, and a Secret that keeps the generated values, which differ at
 //! each rendering, such as random passwords.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};

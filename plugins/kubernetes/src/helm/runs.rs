@@ -1,6 +1,6 @@
 //! Runs `helm template` several times, to find which fields of a chart are generated and which depend on secrets.
 //!
-//! Some runs use *stand-ins*: fixed values in place of random and time-dependent functions, or in place of secrets. A
+//! Some runs use stand-ins: fixed values in place of random and time-dependent functions, or in place of secrets. A
 //! field that differs between two runs depends on what was replaced.
 
 use super::annotations::{RUNNING, events, runs_at};

@@ -1,7 +1,7 @@
 //! What a chart sees of its release and of the cluster's objects, and the questions with which the client finds that
 //! out. No I/O.
 //!
-//! A release records its *situation*, so that an unchanged chart is rendered again exactly as it was applied.
+//! A release records its situation, so that an unchanged chart is rendered again exactly as it was applied.
 
 use super::generated_values::Entry;
 use super::generated_values::copies::{Source, is_encoded, replaced};

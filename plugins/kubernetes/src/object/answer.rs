@@ -1,4 +1,4 @@
-//! Turns a live object into the properties that the plugin returns for it (its *answer*): the declared fields, and the
+//! Turns a live object into the properties that the plugin returns for it: the declared fields, and the
 //! outputs. Every call uses the same projection, so that answers can be compared to find drift.
 
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};

@@ -1,4 +1,4 @@
-//! Builds the *descriptors* (the fields and their hints) of the types and of the target configuration, without
+//! Builds the descriptors (the fields and their hints) of the types and of the target configuration, without
 //! evaluating Pkl.
 
 use super::Api;

@@ -1,4 +1,4 @@
-//! Lets code for plain JSON handle values with secrets and references. Each of those *leaves* is temporarily replaced
+//! Lets code for plain JSON handle values with secrets and references. Each of those leaves is temporarily replaced
 //! by a marker string.
 
 use formwork_core_model::{Expr, ExprLeaf, Json};

@@ -1,5 +1,5 @@
 //! A file's content, which is declared as text, as Base64 or as a secret. The file does not show which, so the plugin
-//! stores a *note* where that matters.
+//! stores a note where that matters.
 
 use crate::confined::{FILE_NOTES, FilePath, OpenFile, Root};
 use crate::fault::Fault;

@@ -1,4 +1,4 @@
-//! Finds the objects that a planned delete would remove too, or that would block it. These are called its *contents*.
+//! Finds the objects that a planned delete would remove too, or that would block it. These are called its contents.
 //!
 //! The plugin never drops with `CASCADE`. But a database takes everything in it along, an extension its objects, a
 //! table its sequences, and every object its grants and its place in publications and roles. Other dependents make a

@@ -1,9 +1,9 @@
 //! Creates, updates and deletes an object: plans with the final values, records the start, applies, and interprets the
 //! provider's response.
 //!
-//! A *tainted* object was left by a failed create. It is reported with its id, so that it stays in the state.
-//! An object's *notes* are Formwork's own data beside the provider's state. A create fails if its object exists, unless
-//! the host or the declaration lets it *take over* that.
+//! A tainted object was left by a failed create. It is reported with its id, so that it stays in the state.
+//! An object's notes are Formwork's own data beside the provider's state. A create fails if its object exists, unless
+//! the host or the declaration lets it take over that.
 
 use super::Bridge;
 use super::existing::{Found, Lookup, Setting, with_takeover};

@@ -2,7 +2,7 @@
 //!
 //! A state does not say which of its values were declared, and declaring all of them is usually invalid. So the search
 //! proposes a configuration, has the provider validate and plan it, and repairs the attributes that the provider
-//! names. A *trim* is a rule that may shorten a configuration which already plans no change.
+//! names. A trim is a rule that may shorten a configuration which already plans no change.
 
 use crate::calls::ProviderSession;
 use crate::failure::Failure;

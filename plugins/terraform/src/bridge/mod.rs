@@ -1,4 +1,4 @@
-//! The *bridge*: a Formwork plugin that answers each of Formwork's calls with a few calls to a Terraform provider.
+//! The bridge: a Formwork plugin that answers each of Formwork's calls with a few calls to a Terraform provider.
 //!
 //! Each distinct target has a provider process of its own.
 

@@ -1,4 +1,4 @@
-//! Finds the *scope* of a target: the id of the account or cluster behind it.
+//! Finds the scope of a target: the id of the account or cluster behind it.
 //!
 //! The protocol cannot name the account behind a configuration, and a region or host alone is no such name. Some
 //! providers have data sources that can. They are read through the configured provider, so it makes no difference

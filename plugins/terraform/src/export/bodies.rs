@@ -1,6 +1,6 @@
 //! Writes declared properties as the HCL arguments and nested blocks that a provider's schema has for them.
 //!
-//! A *leaf* of a declaration is a secret or a value computed from references.
+//! A leaf of a declaration is a secret or a value computed from references.
 
 use super::syntax::{Body, quoted};
 use super::values::{EnclosingBlock, Slot, counterparts, elements};

@@ -5,7 +5,7 @@
 //!
 //! # Terms
 //!
-//! - A *mark* is a path that Terraform treats as sensitive.
+//! - A *sensitive mark* is a path that Terraform treats as sensitive.
 
 mod bodies;
 mod calls;

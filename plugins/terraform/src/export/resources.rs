@@ -1,6 +1,6 @@
 //! Exports resources and data sources: their blocks, and their entries in the state.
 //!
-//! A *deposed* object has been replaced, but is not deleted yet.
+//! A deposed object has been replaced, but is not deleted yet.
 
 use super::bodies::Object;
 use super::installed::stored_state;

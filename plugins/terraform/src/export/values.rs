@@ -1,7 +1,7 @@
 //! Exports declared values as HCL expressions: literals, references, computations and secrets.
 //!
 //! A secret, and a reference to a resource outside the export, become variables. A computation that no expression can
-//! repeat is *frozen*: it gets its present value.
+//! repeat gets its present value.
 
 use super::functions::translated;
 use super::syntax::Expression;

@@ -1,4 +1,4 @@
-//! Generates *descriptors*: the fields and hints of a type as JSON, which Formwork reads without evaluating any Pkl.
+//! Generates descriptors: the fields and hints of a type as JSON, which Formwork reads without evaluating any Pkl.
 //!
 //! They equal those that `@formae/extractor.pkl` would find in the generated modules.
 

@@ -1,5 +1,5 @@
 //! Generates the Pkl module of a resource type or data source: its class, its nested classes, and the class of
-//! references to it (its *resolvable*).
+//! references to it (its resolvable).
 
 use super::REFERENCES;
 use super::model::{BASE_CLASSES, Classes, Member, Output, OutputKind, Presence, Secrecy, Shape};

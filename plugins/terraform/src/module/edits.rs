@@ -1,7 +1,7 @@
 //! Edits the state of a module call for `state rm` and `state mv`. No edit runs `tofu` or `terraform`, or stores
 //! anything: the host commits the new states of both ends of a move together.
 //!
-//! A *parcel* holds the objects that are moved, between the edit that takes them and the one that puts them. A *place*
+//! A parcel holds the objects that are moved, between the edit that takes them and the one that puts them. A place
 //! is the account or cluster that a provider configuration leads to.
 
 use super::as_is::moves;

@@ -1,4 +1,4 @@
-//! Recognises a module's plan that changes nothing (an *idle* plan). The state has all that `show` would print for
+//! Recognises a module's plan that changes nothing (an idle plan). The state has all that `show` would print for
 //! such a plan, which saves a run.
 
 use formwork_model::Json;

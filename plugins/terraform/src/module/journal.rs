@@ -3,7 +3,7 @@
 //! The process that runs the call holds its lock. The record serves as the run's receipt, and it has any state that
 //! has not reached Formwork's store: because the host died, or gave up waiting.
 //!
-//! A record lags behind its run. The run's *tally* has a byte for each change that the program began, and a line end once
+//! A record lags behind its run. The run's tally has a byte for each change that the program began, and a line end once
 //! the program has ended. Another process writes it, so it shows whether a killed plugin had recorded them all.
 
 use super::stored::CallState;

@@ -9,7 +9,7 @@
 //! # Terms
 //!
 //! - The *program* is `tofu` or `terraform`.
-//! - A *call* is one use of a module, which Formwork manages as one resource.
+//! - A *module call* is one use of a module, which Formwork manages as one resource.
 
 mod adoption;
 mod as_is;

@@ -1,4 +1,4 @@
-//! A [`Parcel`] holds the objects that `state mv` moves between module calls and *plain* resources, which are those
+//! A [`Parcel`] holds the objects that `state mv` moves between module calls and plain resources, which are those
 //! outside any module. This file converts them to and from the form of a plain resource. Nothing here does I/O.
 
 use super::instances::{Instance, parsed};

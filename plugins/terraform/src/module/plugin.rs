@@ -1,6 +1,6 @@
 //! Implements [`ResourcePlugin`] for the [`Runner`] of Terraform modules. Each module call is one resource.
 //!
-//! Its private bytes hold the module's Terraform state. A *run* is one apply or destroy by the program.
+//! Its private bytes hold the module's Terraform state. A run is one apply or destroy by the program.
 
 use super::call::Call;
 use super::changes::{self, Change};

@@ -1,6 +1,6 @@
 //! A bridge lends its processes to the runs of modules, which belong to another plugin of the same host.
 //!
-//! A *loan* is one connection to the bridge's socket. It begins with a key and a [`LoanRequest`], and goes on with the
+//! A loan is one connection to the bridge's socket. It begins with a key and a [`LoanRequest`], and goes on with the
 //! provider's gRPC calls.
 //!
 //! **Architecture invariant:** the socket's directory has the key, and no confined program can read that directory.

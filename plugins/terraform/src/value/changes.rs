@@ -1,7 +1,7 @@
 //! Compares a provider's states, to list the changes of a plan and to keep differences of spelling from counting as
 //! drift.
 //!
-//! A *respelling* turns null into a zero value (`""`, `0`, `false` or an empty collection), or back.
+//! A respelling turns null into a zero value (`""`, `0`, `false` or an empty collection), or back.
 
 use super::Value;
 use super::paths::SecretPatterns;

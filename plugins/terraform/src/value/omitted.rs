@@ -1,4 +1,4 @@
-//! Adds a *stand-in*, which is a digest, for each secret that redacted properties leave out. From those Formwork sees
+//! Adds a stand-in, which is a digest, for each secret that redacted properties leave out. From those Formwork sees
 //! that a secret has changed, and that a missing attribute is secret and not null.
 
 use super::Value;

@@ -1,4 +1,4 @@
-//! The resources whose values do not come from their declarations alone. No random edit reaches them, only the *circumstances* of a trial.
+//! The resources whose values do not come from their declarations alone. No random edit reaches them, only the circumstances of a trial.
 
 use super::extras::{Extras, Label};
 use crate::backend::Site;

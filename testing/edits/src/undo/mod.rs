@@ -1,4 +1,4 @@
-//! Sequences of restores and rollbacks, in which nothing is predicted. Each *trial* lists the back end, makes a change, undoes it,
+//! Sequences of restores and rollbacks, in which nothing is predicted. Each trial lists the back end, makes a change, undoes it,
 //! and lists it again. The differences must be exactly those that Formwork names, and an apply of the earlier forma must remove them.
 
 mod extras;

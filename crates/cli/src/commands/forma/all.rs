@@ -1,6 +1,6 @@
 //! `--all` and `--from`: evaluates the formae that `formwork.json` lists, and applies them as one.
 //!
-//! A forma that needs an output which does not exist yet *waits*. `apply` plans it in a later *round*.
+//! A forma that needs an output which does not exist yet waits. `apply` plans it in a later round.
 
 use super::refresh::RefreshOption;
 use super::waiting_charts::ChartRounds;

@@ -1,6 +1,6 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
 //!
-//! The *state* is Formwork's record of the resources that it manages. These commands change no live object.
+//! The state is Formwork's record of the resources that it manages. These commands change no live object.
 
 use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;

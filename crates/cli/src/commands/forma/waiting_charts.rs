@@ -1,5 +1,5 @@
 //! Finds the charts that have to wait, because the plan writes an object that they look up. `apply` plans them in a later
-//! *round*.
+//! round.
 
 use super::apply_request;
 use super::work::PlanWorkflow;

@@ -1,6 +1,6 @@
 //! Runs the job of an MCP tool call with the code of the equivalent command.
 //!
-//! The caller is a coding assistant, so a source file is evaluated under *supervision*: checks that limit the targets
+//! The caller is a coding assistant, so a source file is evaluated under supervision: checks that limit the targets
 //! that it may use.
 
 use super::project;

@@ -1,4 +1,4 @@
-//! `mcp`: the Model Context Protocol server for coding assistants. A *job* is the work of one tool call.
+//! `mcp`: the Model Context Protocol server for coding assistants. A job is the work of one tool call.
 //!
 //! The server runs each job in a process of its own, which is this command with `--worker`. A job is thereby a command
 //! like any other: it reads the current configuration, holds the data directory only while it runs, and can be ended by

@@ -1,6 +1,6 @@
 //! `plugin test`: runs the conformance tests and scenarios of a plugin, which need not be installed.
 //!
-//! A *scenario* is a template that is deployed with the plugin, with variants that update and replace its resources.
+//! A scenario is a template that is deployed with the plugin, with variants that update and replace its resources.
 
 use crate::args::PluginTest;
 use crate::error::{CommandError, PluginError};

@@ -1,6 +1,6 @@
 //! Ties the fragments of Pkl that pages show to the whole formae that the tests run.
 //!
-//! The *fixtures* are pages outside the manual, and run as its how-to pages do. When you edit a fragment, edit its fixture too.
+//! The fixtures are pages outside the manual, and run as its how-to pages do. When you edit a fragment, edit its fixture too.
 
 use super::{files_in, read};
 use crate::plugins::processes::repository;

@@ -1,4 +1,4 @@
-//! Finds the *neighbours* of a forma: the other stacks that an edit of its Pkl modules may change.
+//! Finds the neighbours of a forma: the other stacks that an edit of its Pkl modules may change.
 //!
 //! The state knows the file that each stack was applied from, but not the variables, which may be secret. A stack whose
 //! file imports an edited module therefore counts as changed, unless variables can be found with which that file

@@ -1,4 +1,4 @@
-//! Checks a forma without performing its lookups. Each result is replaced by a *stand-in*.
+//! Checks a forma without performing its lookups. Each result is replaced by a stand-in.
 //!
 //! The stand-in for a list or a map is empty, and any other is an instance of a class that fails wherever it is used.
 //! An error that a stand-in may have caused does not fail the check. Two kinds of error do: those that no value can

@@ -1,6 +1,6 @@
 //! Replaces the errors that a missing or invalid variable causes with one error for that variable.
 //!
-//! A *finding* is the result of validating one variable separately.
+//! Each variable is validated separately.
 
 use super::host::FormaHost;
 use super::var_files::{GivenValue, PREFIX, Variables};

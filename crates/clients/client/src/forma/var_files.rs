@@ -3,7 +3,7 @@
 //! A later source replaces a variable's whole value. The values may be secrets, so errors and warnings name only
 //! variables and lines.
 //!
-//! The environment variables that a confinement hides from an evaluation are called *withheld*.
+//! The environment variables that a confinement hides from an evaluation are called withheld.
 
 use super::properties::Parameter;
 use super::var_formats::{self, Lines, NUMBER, SPELLING};

@@ -1,6 +1,6 @@
 //! The resource reader through which one evaluator makes its lookups.
 //!
-//! A lookup's *question* is the request, and its *subject* is its name in messages.
+//! `question` is a lookup's request, and `subject` is its name in messages.
 
 use super::{AnswerSource, Lookups, Server};
 use crate::error::LoadError;

@@ -3,7 +3,7 @@
 //! **Architecture invariant:** every evaluator of a confined [`Context`] is built by `Host::with`, which applies all of
 //! this. No setting of a `PklProject` can widen it.
 //!
-//! A confinement limits such an evaluation to the files below a *root* directory and to a list of environment
+//! A confinement limits such an evaluation to the files below one directory and to a list of environment
 //! variables, and lets it run no other program.
 
 use crate::confinement::{Confinement, REFUSED, STAND_IN};

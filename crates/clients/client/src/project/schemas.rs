@@ -2,7 +2,7 @@
 //!
 //! **Architecture invariant:** restoring changes nothing of the project outside that directory, and follows no link in it.
 //!
-//! To *restore* the copies is to bring them up to date. An *indexed* schema has an index with a digest of all its
+//! `restore` brings the copies up to date. An indexed schema has an index with a digest of all its
 //! files.
 
 use super::added_versions::{self, Trees};

@@ -4,7 +4,7 @@
 //! Each can be cancelled at any time: an observation that was not stored is repeated, and an operation that has
 //! started continues by itself.
 //!
-//! *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and *reaping* stops managing the resources
+//! *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and reaping stops managing the resources
 //! of a target that stays unreachable.
 
 use super::jobs::Jobs;

@@ -5,7 +5,7 @@
 //! user may have stopped that operation on purpose.
 //!
 //! A *rollback* undoes the steps of a failed operation. A *restore* is a separate operation that returns the stacks of
-//! a failed apply to their earlier state. An *inert* operation can be ended without changing any object, because it
+//! a failed apply to their earlier state. An inert operation can be ended without changing any object, because it
 //! comes from a backup or was canceled by force.
 
 use super::recovery::WaitReporter;

@@ -1,7 +1,7 @@
 //! Routes a command's requests: to a remote server, to the agent of the data directory, or to a server in
 //! this process, which answers no other command.
 //!
-//! The *state* is Formwork's record of the resources that it manages, and a *tenant* is a partition of it.
+//! The state is Formwork's record of the resources that it manages, and a *tenant* is a partition of it.
 //!
 //! # Terms
 //!

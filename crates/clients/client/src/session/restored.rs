@@ -1,6 +1,6 @@
 //! Reports the work that a restore has paused: at the restore, at an agent's start and in its status.
 //!
-//! *Restore* here means loading a backup into the database (the *ledger*), after which scheduled work is paused until
+//! *Restore* here means loading a backup into the database (the ledger), after which scheduled work is paused until
 //! an operator resumes it.
 
 use super::stores;

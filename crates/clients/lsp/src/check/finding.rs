@@ -1,6 +1,6 @@
 //! Converts Formwork's diagnostics to findings with the editor's positions, severities and quick fixes.
 //!
-//! A *place* is a source location.
+//! Each `place` is a source location.
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};

@@ -1,7 +1,7 @@
 //! Diagnostics from the stored state: drift (changes made outside Formwork) with quick fixes, and edits that would
 //! replace a resource.
 //!
-//! To *absorb* drift is to write it into the source. A *divergence* is the server's report of how a resource differs
+//! To *absorb* drift is to write it into the source. A divergence is the server's report of how a resource differs
 //! from the state.
 
 use super::finding::path_named;

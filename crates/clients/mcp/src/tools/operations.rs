@@ -1,5 +1,5 @@
 //! The MCP tools `get_operation` and `history`. An *operation* is one execution of a plan; the API calls it a
-//! *command*.
+//! command.
 
 use super::{Call, inventory};
 use crate::{Failure, Get, INTERRUPTED, Job, limit};

@@ -1,4 +1,4 @@
-//! Determines the outcome of an unanswered update or delete by reading its object. Such a read is a *review*.
+//! Determines the outcome of an unanswered update or delete by reading its object.
 
 use super::Operation;
 use crate::durable_state::TrackKey;

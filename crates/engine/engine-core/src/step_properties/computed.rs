@@ -1,6 +1,6 @@
 //! Resolves a formula. One with a secret is left to the driver, which has the plaintexts.
 //!
-//! A *formula* is an expression over references, whose values are known only during the operation.
+//! A formula is an expression over references, whose values are known only during the operation.
 
 use super::{Resolver, Unresolved};
 use crate::{SecretFill, SecretPiece};

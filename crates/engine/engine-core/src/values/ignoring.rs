@@ -1,7 +1,7 @@
 //! `ignoreChanges` during an operation. A step's inputs are the declaration, which a create or a replacement sends as it
 //! is. An update compares with the values that were last sent, and sends the live ones.
 //!
-//! A *kept* secret is not sent, because the provider keeps its own copy.
+//! A kept secret is not sent, because the provider keeps its own copy.
 
 use super::Values;
 use crate::step_properties::{ResolvedProperties, as_planned, digest_part};

@@ -1,8 +1,8 @@
 //! Handles steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
 //!
-//! A secret's *mark* is the digest by which the resources that refer to it notice a change.
+//! A secret's mark is the digest by which the resources that refer to it notice a change.
 //!
-//! A *record* is a step that changes only the state. To *conceal* a value is to replace it with its digest.
+//! A `Record` step changes only the state. To conceal a value is to replace it with its digest.
 
 use super::Values;
 use crate::step_outcome::recorded;

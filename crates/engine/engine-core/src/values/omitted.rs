@@ -1,7 +1,7 @@
 //! Notes which omitted properties have no value after an apply, and lets an update remove the values that appear in them.
 //!
-//! A property is *omitted* if the declaration leaves it out, and *unset* if the object had no value for it either. A
-//! value has *appeared* if someone later set it outside Formwork. A *reconcile* is an apply whose declarations own all
+//! A property is omitted if the declaration leaves it out, and unset if the object had no value for it either. A
+//! value has appeared if someone later set it outside Formwork. A *reconcile* is an apply whose declarations own all
 //! fields.
 
 use super::Values;

@@ -97,7 +97,7 @@ fn deleted_nothing(result: &ProgressResult) -> bool {
         && result.resource_properties.as_ref().is_some_and(|properties| properties[EXISTED] == false)
 }
 
-/// The inputs for the *mark* of a read: a fingerprint of the object, which a step compares with the one in its plan.
+/// The inputs for the fingerprint of a read object, which a step compares with the one in its plan.
 #[derive(Clone, Copy)]
 pub(crate) struct MarkRules<'a> {
     pub(crate) provider_plans: bool,

@@ -2,7 +2,7 @@
 //!
 //! Each attempt reads the object again. A repeated call has no read of its own, and older members would undo newer ones.
 //!
-//! A *co-owned* collection is a list or map property to which other parties also add members, the *foreign* ones.
+//! A co-owned collection is a list or map property to which other parties also add members, the foreign ones.
 
 use crate::calls::Calls;
 use crate::calls::answer::CallNotMade;

@@ -4,7 +4,7 @@
 //! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not
 //! recorded yet is stored before that call.
 //!
-//! A place is *closed* to an operation if it belongs to a stack that requires an approval which the operation lacks.
+//! A place is closed to an operation if it belongs to a stack that requires an approval which the operation lacks.
 
 use crate::calls::Calls;
 use crate::calls::answer::CallNotMade;

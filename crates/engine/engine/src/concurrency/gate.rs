@@ -1,6 +1,6 @@
 //! The queue in front of one limit. A free place goes to the requester with the fewest calls in flight.
 //!
-//! A *requester* is a request or an operation; number 0 stands for scheduled work. *Spare* calls are background work,
+//! A requester is a request or an operation; number 0 stands for scheduled work. Spare calls are background work,
 //! which yields to the calls that a user is waiting for.
 
 use super::Purpose;

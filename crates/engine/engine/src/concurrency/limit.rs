@@ -1,7 +1,7 @@
 //! The algorithm that finds how many calls a service takes at once. It has no clock and makes no call.
 //!
 //! It is TCP Vegas with slow start (Brakmo and Peterson, 1995): estimate how many of the calls in flight only wait in a
-//! queue, grow while they are few, and shrink when they are many. A call counts as queued once it is *late*, by a bound of
+//! queue, grow while they are few, and shrink when they are many. A call counts as queued once it is late, by a bound of
 //! the form of Jacobson's retransmission timeout. A call need not end to be late, so a provider's back-off shows early.
 
 use super::trial::Trials;

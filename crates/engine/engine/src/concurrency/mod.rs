@@ -1,7 +1,7 @@
 //! Decides how many calls run at once. A call needs a [`Turn`]: one of its command's `--parallelism`, and then one of its
 //! target's limit, which adapts to the service.
 //!
-//! A *gate* enforces one such limit.
+//! A gate enforces one such limit.
 
 mod gate;
 mod limit;

@@ -1,7 +1,7 @@
 //! Resolves the secrets in the planner's questions: those from declarations, from rows, and from other resources'
 //! providers. Each target is resolved once, and each object that supplies secrets is read once.
 //!
-//! A *lender* is a resource whose secret another one refers to.
+//! A lender is a resource whose secret another one refers to.
 
 use super::AskRequest;
 use crate::calls::rate::Share;

@@ -1,10 +1,10 @@
-//! Finds the objects that an operation's deletes have damaged. A *bystander* is an object that should outlast them.
+//! Finds the objects that an operation's deletes have damaged. A bystander is an object that should outlast them.
 //!
 //! Each bystander is read before a delete of its type and again at the end, so that neither older drift nor a provider's
 //! own spelling of a value counts as damage. Two types of a provider may manage one object, so some objects of its other
 //! types are read too.
 //!
-//! A row's *generation* rises with each write or delete of one of its objects.
+//! A row's generation rises with each write or delete of one of its objects.
 
 use super::evidence::provider_id;
 use super::{OwnerSearch, RowObject};

@@ -1,6 +1,6 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
 //!
-//! A provider that *plans*, such as a Terraform provider, computes changes itself, and its ids need not be unique.
+//! A provider that plans, such as a Terraform provider, computes changes itself, and its ids need not be unique.
 
 use super::parts::{Share, Views, share};
 use formwork_core_model::reserved::{APPLIED_CONTENT, REPLACED, TARGET_ADDRESS};

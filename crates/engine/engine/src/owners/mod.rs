@@ -1,4 +1,4 @@
-//! Before an object is deleted, finds the other rows that manage it too: its other *owners*.
+//! Before an object is deleted, finds the other rows that manage it too: its other owners.
 //!
 //! Two objects count as the same only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
 //! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash. It

@@ -3,7 +3,7 @@
 //!
 //! A name comes from the plugin, or from the declared properties that an object's id consists of.
 //!
-//! An *outline* is a copy of an object's properties without the values that cannot be names.
+//! An outline is a copy of an object's properties without the values that cannot be names.
 
 use super::places::config;
 use super::{ObjectToDelete, OwnerSearch};

@@ -1,11 +1,11 @@
-//! Finds name conflicts. A *namesake* is a resource whose object has the same name as one that a plan creates, or as
+//! Finds name conflicts. A namesake is a resource whose object has the same name as one that a plan creates, or as
 //! one of another type that the plan deletes.
 //!
 //! A provider's create may overwrite an object of the same name. The safety check looks for its owner where the name and
 //! the place are known, and the operation does just before the call where they are not. So does a resumed operation,
 //! since another stack may have created the object in the meantime.
 //!
-//! A *safeguard* is a deletion policy that retains or protects an object. A *claim* is a planned create, with the name
+//! A safeguard is a deletion policy that retains or protects an object. A claim is a planned create, with the name
 //! that it will take.
 
 use super::evidence::has_identity;

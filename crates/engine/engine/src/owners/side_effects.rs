@@ -1,4 +1,4 @@
-//! Finds the changes that an operation's writes have made to their *neighbours*: the objects of the same provider that they
+//! Finds the changes that an operation's writes have made to their neighbours: the objects of the same provider that they
 //! refer to or name, as a resource that tunes a mount names the mount.
 //!
 //! Each neighbour is read once at the end and, unless the operation has written it, once before the first of those writes.

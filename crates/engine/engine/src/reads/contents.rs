@@ -1,4 +1,4 @@
-//! Asks a plugin for the *contents* of the objects that a plan deletes: the other objects that are lost with them.
+//! Asks a plugin for the contents of the objects that a plan deletes: the other objects that are lost with them.
 //! Also tells it which deletes are part of a replacement.
 
 use crate::calls::answer::{QueryError, RawResponse};

@@ -1,6 +1,6 @@
 //! Asks the plugin of a group for an edit of its state. Nothing is changed or stored.
 //!
-//! A *parcel* carries objects from one edit to the next while they are moved.
+//! A parcel carries objects from one edit to the next while they are moved.
 
 use crate::calls::answer::imported;
 use crate::concurrency::Purpose;

@@ -1,6 +1,6 @@
 //! Reads live objects before a plan is made: in parallel, each with its own deadline.
 //!
-//! An *observation* is the result of one such read.
+//! An observation is the result of one such read.
 
 use crate::calls::answer::{LiveProperties, QueryError};
 use crate::calls::rate::{Rates, Share};

@@ -1,6 +1,6 @@
 //! The facts about a row that a read of its object needs.
 //!
-//! A step's *guard* is the state that its plan expects the object to be in.
+//! A step's guard is the state that its plan expects the object to be in.
 
 use formwork_core_model::{Label, NativeId, Row, RowId, Step, Stored};
 use formwork_engine_core::object_for_step;

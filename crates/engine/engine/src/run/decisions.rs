@@ -1,7 +1,7 @@
 //! Validates and records a user's decisions about calls with an unknown outcome.
 //!
 //! A decision either adopts an object as the result of an interrupted create (`--adopt`), or says that there is none
-//! (`--discard`). A *claim* reserves an existing object for one row.
+//! (`--discard`). A claim reserves an existing object for one row.
 
 use crate::BeginError;
 use crate::reads::observe::Observer;

@@ -1,6 +1,6 @@
 //! The loop that executes one operation. Each turn commits its records before it starts its actions.
 //!
-//! The [`Operation`] is a state machine without I/O. The driver feeds it inputs, commits the resulting *batch* of
+//! The [`Operation`] is a state machine without I/O. The driver feeds it inputs, commits the resulting batch of
 //! records, and starts the batch's actions.
 
 use crate::calls::lookup::OwnedIds;

@@ -3,7 +3,7 @@
 //!
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
 //!
-//! A call first gets a turn within its target's concurrency limit. It then waits in the *lane* of its plugin's
+//! A call first gets a turn within its target's concurrency limit. It then waits in the lane of its plugin's
 //! namespace for the rate limit. A write that has passed both gets a permit; the operation then journals the call's
 //! intent, and only then is the call made.
 

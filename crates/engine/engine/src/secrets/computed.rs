@@ -1,6 +1,6 @@
 //! Computes the formulas that have secrets, once their plaintexts are at hand.
 //!
-//! A *formula* is an expression over references.
+//! A formula is an expression over references.
 
 use formwork_core_model::{ErrorCode, Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId};
 use formwork_engine_core::{SecretFill, SecretPiece};

@@ -4,7 +4,7 @@
 //! read in that of the prior properties. Those have no secrets, so a read returns a secret's normal form, whose digest would
 //! be drift for ever. The object is therefore read once as later reads will be, and the response takes those digests.
 //!
-//! A value's *spelling* is one of its equivalent forms, such as JSON with or without spaces.
+//! A value can have several equivalent forms, such as JSON with or without spaces.
 
 use crate::calls::Calls;
 use crate::calls::answer::read_result;

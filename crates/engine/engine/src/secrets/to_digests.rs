@@ -1,6 +1,6 @@
 //! Converts a provider's properties to the form that the ledger stores, in which each secret is a digest.
 //!
-//! A *content* is a value, such as a file's text, that can be declared through several properties (its *spellings*),
+//! A content is a value, such as a file's text, that can be declared through several properties (its spellings),
 //! and of which the provider reports checksums.
 
 use crate::secrets::redact::OperationRedactor;

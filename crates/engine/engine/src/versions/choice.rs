@@ -3,7 +3,7 @@
 //! They are a value of the task, so that they hold for every call and every schema of a request, whichever stage or guard
 //! needs one.
 //!
-//! The *general* versions are the request's own. A stack is *adopted* if the request declares it, and it then gets
+//! The general versions are the request's own. A stack is adopted if the request declares it, and it then gets
 //! those; any other stack keeps the versions that it was last applied with.
 
 use super::{ProviderVersions, StackVersions};

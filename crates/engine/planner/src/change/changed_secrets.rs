@@ -3,7 +3,7 @@
 //! That comparison skips opaque properties, and takes a missing secret for one that the read left out. A provider that
 //! leaves secrets out names those that changed in [`CHANGED_SECRETS`], or stands in for them in [`OMITTED_SECRETS`].
 //!
-//! A *stand-in* is a digest that a response has in place of a secret.
+//! A stand-in is a digest that a response has in place of a secret.
 
 use super::ignored::IgnoredChanges;
 use super::rule::hint;

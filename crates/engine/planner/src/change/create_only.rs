@@ -1,6 +1,6 @@
 //! Finds changes to nested create-only keys, and compares the nested parts of a value that are never read back.
 //!
-//! A change to a *create-only* key forces a replacement. Write-only and opaque keys, called *private* here, are never
+//! A change to a create-only key forces a replacement. Write-only and opaque keys, called private here, are never
 //! read back.
 
 use super::compare::{Sameness, entity_key};

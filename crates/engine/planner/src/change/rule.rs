@@ -1,7 +1,7 @@
 //! The change rule: decides, property by property, whether an object needs an update, a replacement or nothing.
 //!
-//! A declared property has *changed* if it differs from the last sent value. It has *drifted* if the observed
-//! value differs from the provider's response to the last write. It is *already there* if the observed value
+//! A declared property has changed if it differs from the last sent value. It has drifted if the observed
+//! value differs from the provider's response to the last write. It is already there if the observed value
 //! matches the declaration.
 
 use super::additive::{MergeRules, lift, merge, property_of};

@@ -3,7 +3,7 @@
 //! When a list shifts or two resources swap, each label gets the name that another had. Pairing by label would then
 //! replace every object, and delete some that are still declared.
 //!
-//! An object's *name* is the values of the properties that identify it at its provider.
+//! An object's name is the values of the properties that identify it at its provider.
 
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;

@@ -8,7 +8,7 @@
 //! is in use. The ordering rules can conflict, so each wait has a [`WaitReason`]. If the waits form a cycle, one wait with
 //! the weakest reason in that cycle is dropped.
 //!
-//! A *late* step is one after the first wave.
+//! A step is late if it comes after the first wave.
 
 use super::edges::{Bond, bond};
 use super::in_place::renames;

@@ -1,6 +1,6 @@
 //! The ordering rules of each edge kind, in addition to the rule that a referenced resource comes first.
 //!
-//! An *edge* is a reference from one resource to another. With a *runtime dependency*, the resource also waits for the
+//! An edge is a reference from one resource to another. With a runtime dependency, the resource also waits for the
 //! children of the other. With `attachesTo`, the other is deleted first.
 
 use super::links::for_each_ref;

@@ -1,6 +1,6 @@
 //! Gives each step the hooks that it runs. They can depend on the whole plan, so this pass comes last.
 //!
-//! A *hook* is a job that a step runs besides its own change, such as a Helm `pre-upgrade` hook.
+//! A hook is a job that a step runs besides its own change, such as a Helm `pre-upgrade` hook.
 
 use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{

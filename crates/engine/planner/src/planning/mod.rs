@@ -5,8 +5,7 @@
 //!
 //! - `world` is the indexed plan request, and `case` is the resource that is being planned.
 //! - A *node* is a declared resource, or its index.
-//! - A *deposed* object has been replaced, but not yet deleted.
-//! - An *open intent* is an earlier provider call whose outcome is unknown.
+//! - An open intent is an earlier provider call whose outcome is unknown.
 //! - A *parting* is a declaration that matching by name has separated from the row with its label.
 //! - *Marking* is a change of secrecy: a value becomes secret, or ceases to be.
 

@@ -1,4 +1,4 @@
-//! Orders the writes of a new generated value. A *store*, such as a file or a secret's version, gets it only after the *services*,
+//! Orders the writes of a new generated value. A store, such as a file or a secret's version, gets it only after the services,
 //! which are all other objects with that value. So clients read the earlier password for as long as a service refuses the new one,
 //! or cannot be created.
 //!

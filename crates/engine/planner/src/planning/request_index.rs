@@ -1,8 +1,8 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 //!
-//! A *kind* is the index of a type.
+//! `kind` is the index of a type.
 //!
-//! A *tombstone* is the row of a deleted resource.
+//! A tombstone is the row of a deleted resource.
 
 use super::ambiguity::Parting;
 use super::matching::UncheckedMove;

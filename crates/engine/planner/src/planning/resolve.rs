@@ -1,7 +1,7 @@
 //! Resolves a declaration's values as far as they are known at plan time.
 //!
 //! A secret resolves to its digest. `answered` is an object's latest properties from its provider. A resource is
-//! *settled* if the plan leaves its properties as they are.
+//! settled if the plan leaves its properties as they are.
 
 mod computed;
 mod dangling;

@@ -1,6 +1,6 @@
 //! The deletion policy that a delete or a replacement obeys: the stricter of the stored and the declared one.
 //!
-//! A *safeguard* is the policy `protect` or `retain`.
+//! A safeguard is the policy `protect` or `retain`.
 
 use super::case::DeclaredResource;
 use super::edges::reached_through;

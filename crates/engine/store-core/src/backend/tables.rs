@@ -2,7 +2,7 @@
 //!
 //! The rules in `rules/` are written once against these traits. A backend only stores and finds records.
 //!
-//! An *effect* is the stored outcome of a job on objects.
+//! An effect is the stored outcome of a job on objects.
 
 use crate::{
     AuditRecord, FoundEntry, HistoryEntry, HistoryKey, KeyRange, Link, ListQuery, OwnedObject, Page,

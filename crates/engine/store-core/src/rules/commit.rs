@@ -1,6 +1,6 @@
 //! Commits the units of a running operation, and compacts old journals.
 //!
-//! A *unit* is the content of one commit: journal entries, the rows that they change, and events.
+//! A unit is the content of one commit: journal entries, the rows that they change, and events.
 
 use super::{cancel, lease, objects, rows};
 use crate::backend::{Lease, StoreResult, Tables};

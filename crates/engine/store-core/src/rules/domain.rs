@@ -1,6 +1,6 @@
 //! Runs a job over objects at most once per token.
 //!
-//! The *token* is an idempotency token, and the fence shows that the caller still holds its stack's lease.
+//! The token is an idempotency token, and the fence shows that the caller still holds its stack's lease.
 
 use super::{lease, objects::Objects};
 use crate::backend::Tables;

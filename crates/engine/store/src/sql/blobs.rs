@@ -1,6 +1,6 @@
 //! Text that records share: large strings, and the chunks that describe unchanged resources.
 //!
-//! A *packed* record is `#`, a line with its [`Header`], and its text unless that is in chunks. In the text, `@` and
+//! A packed record is `#`, a line with its [`Header`], and its text unless that is in chunks. In the text, `@` and
 //! the number of a blob stand for a large string. Packing loses nothing. Only pruning deletes blobs.
 
 use super::relative::{absolute, chunks, relative, tokens};

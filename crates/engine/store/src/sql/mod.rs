@@ -2,12 +2,6 @@
 //!
 //! The SQL here is what both understand. Parameters are `$1`, `$2`, … and stand in that order: to
 //! SQLite such a parameter is a name, numbered by its first appearance.
-//!
-//! # Terms
-//!
-//! - The *ledger* is Formwork's database, or the state that it holds.
-//! - A *row* is the state's record of one resource.
-//! - A *slot* holds one encrypted secret.
 
 pub mod admin;
 mod blobs;

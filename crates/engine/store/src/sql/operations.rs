@@ -1,6 +1,6 @@
 //! Leases and operations in SQL.
 //!
-//! A *lease* is an operation's lock on a stack or a target, and its *fence* rises with each new holder. The traits
+//! A lease is an operation's lock on a stack or a target, and its fence rises with each new holder. The traits
 //! [`LeaseTables`] and [`OperationTables`] document each query.
 
 use super::blobs::Sharing;

@@ -1,6 +1,6 @@
 //! Objects, events and audit in SQL.
 //!
-//! An *object* is a JSON document with unique keys and links to other objects. The traits [`ObjectTables`] and
+//! An object is a JSON document with unique keys and links to other objects. The traits [`ObjectTables`] and
 //! [`RecordTables`] document each query.
 
 use super::blobs::is_packed;

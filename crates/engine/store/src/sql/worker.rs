@@ -1,6 +1,6 @@
 //! The threads that own database connections: one writer and several readers.
 //!
-//! The writer uses *group commit*: it runs the waiting jobs in one transaction, so that they share one fsync. A *unit*
+//! The writer uses group commit: it runs the waiting jobs in one transaction, so that they share one fsync. A unit
 //! is the writes of one job, which are kept or rolled back together.
 
 use super::{SqlTables, SqlTx};

@@ -1,7 +1,7 @@
 //! The trait that each built-in platform type (agent, tool, webhook…) implements, and its entry in the catalogue.
 //! An object has properties, which users set, and a system part, which only the server writes.
 //!
-//! A *link* is an index entry from an object to an id or a name. A *wire code* is an error code of the API.
+//! A link is an index entry from an object to an id or a name. A wire code is an error code of the API.
 
 mod catalog;
 mod context;

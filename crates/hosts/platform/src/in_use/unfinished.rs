@@ -1,4 +1,4 @@
-//! Lists the unfinished work of a project without reading its history. Unfinished records have a *mark*: a link in the
+//! Lists the unfinished work of a project without reading its history. Unfinished records have a mark: a link in the
 //! store's index, by which they can be listed.
 
 use crate::automation::queue::{self, Kind};

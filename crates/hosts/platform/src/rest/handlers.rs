@@ -1,4 +1,4 @@
-//! Creates, reads, updates and deletes objects over REST, by the same rules as a deploy. A call's *companion* holds
+//! Creates, reads, updates and deletes objects over REST, by the same rules as a deploy. A call's companion holds
 //! the hooks that check access again inside its transaction.
 
 use crate::bag::Completeness;

@@ -1,4 +1,4 @@
-//! `trigger`: starts an agent, an orchestration, a tool or an eval. Each start is a *firing*.
+//! `trigger`: starts an agent, an orchestration, a tool or an eval. Each start is a firing.
 
 use super::{event_pattern_problem, name_key, trigger_firing};
 use crate::automation::{

@@ -1,6 +1,6 @@
 //! Leaves out the second declaration of each part of a discovered object, and notes what the code lacks.
 //!
-//! A *part*, such as a firewall rule, can be declared as a resource or in a property of its *whole*. With both, each undoes
+//! A part, such as a firewall rule, can be declared as a resource or in a property of its whole. With both, each undoes
 //! the other's changes. The resource is preferred, since two groups that admit each other could not be created otherwise.
 
 use super::{FoundResource, Imports, Loss, Observed, Report};

@@ -1,4 +1,4 @@
-//! Charts that look up objects, and the decision which of them *wait*: a plan that writes such an object leaves the chart
+//! Charts that look up objects, and the decision which of them wait: a plan that writes such an object leaves the chart
 //! as it is, and a later plan renders it again. No I/O.
 
 use crate::{Awaited, Forma, LookupKind, Part, Resource, Waiting, WaitingChart};

@@ -1,6 +1,6 @@
 //! Reads the `outputs` of a forma and of its stacks.
 //!
-//! `@formae` does not reserve the top-level name, so a forma may use it for a *helper value* of its own. A mistake in
+//! `@formae` does not reserve the top-level name, so a forma may use it for a helper value of its own. A mistake in
 //! outputs is an error, whereas a helper value that cannot be stored is only left out.
 
 use super::values::{Lowered, ValueLocation, object};

@@ -5,7 +5,7 @@
 //!
 //! # Terms
 //!
-//! - A *step* is one model call with its tool calls.
+//! - A *model step* is one model call with its tool calls.
 //! - An *offer* is a tool as it is presented to the model.
 
 mod afterwards;

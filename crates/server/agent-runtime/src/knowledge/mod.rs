@@ -2,7 +2,7 @@
 //!
 //! # Terms
 //!
-//! - A *memory* is a collection of facts, its *entries*, that an agent can write to.
+//! - A *memory* is a collection of facts, its entries, that an agent can write to.
 //! - A *passage* is a searchable text: one entry, or one chunk of a document.
 
 mod embeddings;

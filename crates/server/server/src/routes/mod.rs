@@ -56,7 +56,7 @@ use utoipa::PartialSchema;
 
 type RouteResult = Result<Response, ApiFailure>;
 
-/// Gives the permission check (*gate*) for a request, from the project that its body names, if any.
+/// Gives the permission check for a request, from the project that its body names, if any.
 type GateOf = Box<dyn Fn(Option<ProjectId>) -> Gate + Send + Sync>;
 
 /// Reads a route's body. The errors of an invalid body are shown only to a caller who has the route's permission.

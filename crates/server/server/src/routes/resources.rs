@@ -1,5 +1,5 @@
 //! The routes of the platform's types, generated from the platform's route table. Each type checks request bodies by
-//! the same rules as templates. The types are agents, tools, webhooks and so on. A response is *marked* with the
+//! the same rules as templates. The types are agents, tools, webhooks and so on. A response is marked with the
 //! formation that owns the object, if there is one.
 
 use super::marks::{RequestEffect, marked, marked_empty, owner};

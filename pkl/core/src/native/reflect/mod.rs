@@ -5,7 +5,7 @@
 //! it. Everything has one mirror in an evaluation, which makes mirrors of the same thing equal at once.
 //!
 //! A schema has thousands of properties, and of most only name, doc comment and annotations are asked for, once. Their
-//! mirrors begin *hollow*, without slots, and get them when more than that is read, or when their members are listed.
+//! mirrors begin hollow, without slots, and get them when more than that is read, or when their members are listed.
 
 mod class;
 mod declaration;

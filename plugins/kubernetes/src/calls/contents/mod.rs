@@ -1,4 +1,4 @@
-//! Finds the objects that a delete cascades to, which are called its *contents*: those in a namespace, those of a
+//! Finds the objects that a delete cascades to, which are called its contents: those in a namespace, those of a
 //! CRD's kind, and those that the garbage collector removes with their owners.
 
 mod kept;

@@ -1,6 +1,6 @@
 //! Decides whether a namespace stays although a resource of it is deleted. A plan and the delete itself both ask here.
 //!
-//! Several resources can share a namespace through `createNamespace`. The one that created it is its *owner*, and the
+//! Several resources can share a namespace through `createNamespace`. The one that created it is its owner, and the
 //! others are its users.
 
 use super::leftovers::{Going, leftovers};

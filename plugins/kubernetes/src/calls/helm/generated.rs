@@ -1,5 +1,5 @@
-//! Fills the Secret that holds a release's *generated values*: those that a chart renders differently each time, such
-//! as random passwords. To *settle* them is to choose between the stored, the live and the newly generated value.
+//! Fills the Secret that holds a release's generated values: those that a chart renders differently each time, such
+//! as random passwords. To settle them is to choose between the stored, the live and the newly generated value.
 
 use super::copies::Originals;
 use super::earlier::before_last_update;

@@ -1,4 +1,4 @@
-//! Runs a chart's hooks as Helm does: one after another, each as a new object, and deleted by its policy. A *run* is
+//! Runs a chart's hooks as Helm does: one after another, each as a new object, and deleted by its policy. A run is
 //! one pass through the hooks of an event, such as `pre-install`.
 
 use super::identity_of;

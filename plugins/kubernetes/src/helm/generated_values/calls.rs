@@ -1,6 +1,6 @@
 //! Rewrites the calls of those template functions whose results differ between renderings.
 //!
-//! A *stand-in* is a template that returns a fixed value in place of a random one.
+//! A stand-in is a template that returns a fixed value in place of a random one.
 //! Helm takes no functions from outside, so each call becomes an `include` of a stand-in: `randAlpha 8` becomes
 //! `list 8 | include "formwork.randAlpha"`. That also works for a call whose last argument comes through a pipe.
 

@@ -1,4 +1,4 @@
-//! The values that a chart copies with `lookup`. The chart gets a *stand-in* for each, a word that identifies the
+//! The values that a chart copies with `lookup`. The chart gets a stand-in for each, a word that identifies the
 //! value, and only the plugin replaces that word, wherever the chart has put it. No I/O.
 
 use crate::helm::situation::Address;
@@ -17,7 +17,7 @@ pub(crate) const PREFIX: &str = "FormworkCopy";
 const DIGITS: usize = 12;
 /// The letter that `toYaml` adds to that start.
 pub(crate) const IN_YAML: char = 'Y';
-/// The functions that print a *mark* in place of their result: that start, this name, and their argument in base64.
+/// The functions that print a mark in place of their result: that start, this name, and their argument in base64.
 const DEFERRED: [&str; 4] = ["Sha256", "Sha1", "Query", "Trunc"];
 /// The start of the mark of a hash or a key, whose pattern is made from it.
 const GENERATED_MARK: &str = "FWMARK";

@@ -1,5 +1,5 @@
 //! Finds the generated fields of a chart, such as random passwords, by comparing two renderings. In each, the random
-//! and time-dependent functions are replaced by different *stand-ins*, which return fixed values.
+//! and time-dependent functions are replaced by different stand-ins, which return fixed values.
 
 use super::copies::{Copies, Source};
 use super::groups::groups;

@@ -1,9 +1,9 @@
 //! The values that a chart generates, such as passwords, certificates and timestamps.
 //!
-//! The client finds them by rendering the chart with *stand-ins* (fixed results) for the functions that generate
+//! The client finds them by rendering the chart with stand-ins (fixed results) for the functions that generate
 //! them, and replaces each with a reference into one Secret of the release. The plugin fills that Secret once, from the
 //! live objects or else from one rendering, so the values fit together even if the first apply is interrupted, and
-//! every clone of the project gets the same ones. Each value is stored with its *pattern* (its fixed text and its
+//! every clone of the project gets the same ones. Each value is stored with its pattern (its fixed text and its
 //! generated parts), which shows whether an edit concerns it.
 //!
 //! | file | job |
@@ -36,7 +36,7 @@ use std::collections::BTreeSet;
 pub(crate) const SECRET_TYPE: &str = "formwork/helm-generated";
 /// Its key that holds the list of [`Entry`].
 pub(crate) const INDEX: &str = "index";
-/// The prefix of the Secret's key for the *drawn* values, which one rendering has newly generated. The rest of the key
+/// The prefix of the Secret's key for the drawn values, which one rendering has newly generated. The rest of the key
 /// changes when new values are needed.
 pub(crate) const DRAWN: &str = "drawn-";
 /// The prefix of the Secret's key for the patterns of that rendering.

@@ -1,6 +1,6 @@
 //! The fixed text and the generated parts of a field, as two renderings with different stand-ins show them.
 //!
-//! A *stand-in* is a fixed value that replaces the result of a random or time-dependent template function. A pattern
+//! A stand-in is a fixed value that replaces the result of a random or time-dependent template function. A pattern
 //! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
 //! secrets, and so have no `Debug`.
 
@@ -156,7 +156,7 @@ impl Pattern {
         sha256_hex(json!(self).to_string().as_bytes())
     }
 
-    /// Returns the *sealed* pattern, which is stored beside a value: each password is replaced by its bcrypt hash. The
+    /// Returns the sealed pattern, which is stored beside a value: each password is replaced by its bcrypt hash. The
     /// salt comes from the value, so the result is repeatable.
     pub(super) fn sealed(&self, value: &str) -> Self {
         let mut sealed = self.clone();
@@ -425,7 +425,7 @@ fn capture(parts: &[Part], text: &str, tried: &mut HashSet<(usize, usize)>) -> O
     None
 }
 
-/// Decodes a *mark*: the JSON between [`MARK_START`] and [`MARK_END`] that stands in for a key, certificate or hash.
+/// Decodes a mark: the JSON between [`MARK_START`] and [`MARK_END`] that stands in for a key, certificate or hash.
 fn mark(text: &str) -> Option<Json> {
     serde_json::from_str(&decoded(text.strip_prefix(MARK_START)?.strip_suffix(MARK_END)?)?).ok()
 }

@@ -1,7 +1,7 @@
 //! Decides the value of each generated field of a chart, such as a random password. Its generated parts change only on
 //! request. Its other text follows the chart, or else the change is rejected.
 //!
-//! A *drawn* value is one that a rendering has newly generated. It is used only if no stored or live value is kept.
+//! A drawn value is one that a rendering has newly generated. It is used only if no stored or live value is kept.
 
 use super::pattern::{Pattern, decoded};
 use super::pem::Keys;

@@ -1,4 +1,4 @@
-//! A temporary copy of a chart (a *view*) whose templates call stand-ins with fixed results in place of random and
+//! A temporary copy of a chart (a view) whose templates call stand-ins with fixed results in place of random and
 //! time-dependent functions. It holds none of the user's values.
 
 use super::calls::{Rewriter, Run, Scope};

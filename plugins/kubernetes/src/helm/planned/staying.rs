@@ -1,5 +1,5 @@
 //! Finds the objects of a Helm release that outlive its phases. If an object stays, the delete hooks must not run,
-//! since they would act on a live application. A *row* is a resource's record in the state.
+//! since they would act on a live application. A row is a resource's record in the state.
 //!
 //! The last phase depends on every object of its release, and both phases depend on the chart's own `dependsOn`. So the
 //! objects are the dependencies that only the last phase has.

@@ -1,6 +1,6 @@
 //! Matches the objects of a Terraform state with the resources and module calls that a forma declares.
 //!
-//! Each match is an *adoption*: it tells the server to manage the existing object instead of creating one.
+//! Each match is an adoption: it tells the server to manage the existing object instead of creating one.
 
 use super::source::Input;
 use super::{Import, counted, note};

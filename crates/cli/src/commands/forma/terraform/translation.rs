@@ -1,7 +1,7 @@
 //! Translates the Terraform root module into `main.pkl` and the files beside it.
 //!
-//! The translation is repeated. Each attempt, a *draft*, is evaluated and compared with the state. The expressions that
-//! fail or differ are recorded as *lessons*, and the next draft replaces them. A provider may store an argument in a form
+//! The translation is repeated. Each attempt, a draft, is evaluated and compared with the state. The expressions that
+//! fail or differ are recorded as lessons, and the next draft replaces them. A provider may store an argument in a form
 //! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
 use super::root::Root;

@@ -1,7 +1,7 @@
 //! Decides which forma is evaluated or planned next, and which formae wait. It makes no request itself.
 //!
-//! A forma is *settled* once its place in the result is decided, which needs all that are upstream of it to be. It is
-//! *opaque* while its stacks are not known.
+//! A forma is settled once its place in the result is decided, which needs all that are upstream of it to be. It is
+//! opaque while its stacks are not known.
 
 use super::attempt::{Attempt, Ending, Evaluator, Purpose};
 use super::files::{self, ListedFile};

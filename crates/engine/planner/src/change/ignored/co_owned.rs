@@ -1,5 +1,5 @@
 //! Co-owned collections: those that others write to as well, such as labels.
-//! A member is *foreign* if it is neither declared nor was last sent.
+//! A member is foreign if it is neither declared nor was last sent.
 //!
 //! Comparisons get the provider's values without the foreign members ([`without_foreign`]), and the engine adds them to the
 //! call of an update ([`with_foreign`]). They never become part of what a row has sent, which is the record of ownership.

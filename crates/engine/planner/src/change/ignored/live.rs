@@ -1,6 +1,6 @@
 //! Replaces an ignored value with the live one, as far as a read shows it.
 //!
-//! This is part of `ignoreChanges`. The *live* value is the one that the provider has, and `own` is the one that would
+//! This is part of `ignoreChanges`. The live value is the one that the provider has, and `own` is the one that would
 //! be sent.
 
 use super::edit::{items, members};

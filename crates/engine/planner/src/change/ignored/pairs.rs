@@ -1,6 +1,6 @@
 //! Finds the values that patterns select in one version of an object, and their counterparts in another.
 //!
-//! The patterns are those of `ignoreChanges`. Each is a list of *selectors*, one for each step of a path, and `rests`
+//! The patterns are those of `ignoreChanges`. Each is a list of selectors, one for each step of a path, and `rests`
 //! are the selectors that remain at the current depth.
 
 use crate::change::compare_hinted::MAX_PAIRED;

@@ -5,7 +5,7 @@ use formwork_core_model::{Diagnostic, ErrorCode};
 
 impl Checks<'_, '_> {
     /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the same
-    /// *scope* (the id of the place behind a target) as its original, and the objects at the old address are
+    /// scope (the id of the place behind a target) as its original, and the objects at the old address are
     /// then orphaned.
     pub(super) fn warn_of_other_addresses(&mut self) {
         let world = self.world;

@@ -1,6 +1,6 @@
 //! Rejects an object that lacks a previous value or a required property.
 //!
-//! A declaration can ask to keep the *previous* value of a property: the one that was last sent.
+//! A declaration can ask to keep the previous value of a property: the one that was last sent.
 
 use super::Checks;
 use crate::change::{DeclaredProperties, hint, is_private};

@@ -185,7 +185,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         });
     }
 
-    /// Copies a type's schema and capabilities into the plan (*pins* it), once. `kind` is the type's index.
+    /// Copies a type's schema and capabilities into the plan, once. `kind` is the type's index.
     pub(crate) fn pin(&mut self, kind: usize) {
         if !self.pinned.insert(kind) {
             return;

@@ -1,7 +1,7 @@
 //! Decides whether a new label without an alias is a removed resource or generator, where no name has paired them.
 //!
 //! Equal properties prove little: if one login is removed and another added, the second must not get the password of the
-//! first. So the *users* of the removed resource decide, which are the resources that took a value from it.
+//! first. So the users of the removed resource decide, which are the resources that took a value from it.
 //!
 //! | Its users | An unnamed object | A generated secret |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! Plans the removal of rows that are not declared. The object is deleted, or the row is only *forgotten* and the
+//! Plans the removal of rows that are not declared. The object is deleted, or the row is only forgotten and the
 //! object left alone.
 
 mod delete_order;

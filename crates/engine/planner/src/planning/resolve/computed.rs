@@ -1,6 +1,6 @@
 //! Resolves a formula as far as its operands are known at plan time.
 //!
-//! A *formula* is a computation, such as `split`, on references and secrets. A secret is known here only by its digest.
+//! A formula is a computation, such as `split`, on references and secrets. A secret is known here only by its digest.
 
 use super::dangling::is_never_reported;
 use super::foreseen::{Prediction, property};

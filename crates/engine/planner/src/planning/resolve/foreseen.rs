@@ -1,6 +1,6 @@
 //! Resolves references from providers' opinions, and records the sources of the secrets in a question.
 //!
-//! A *question* asks a provider for its opinion.
+//! A question asks a provider for its opinion.
 
 use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;

@@ -1,6 +1,6 @@
 //! Compares an existing object with its declaration, and chooses between nothing, a record, an update and a replacement.
 //!
-//! A *record* step changes only the resource's row, and calls no provider.
+//! A `Record` step changes only the resource's row, and calls no provider.
 
 use super::{PendingChange, ResourcePlanner, kept_paths};
 use crate::change::{

@@ -1,6 +1,6 @@
 //! The changes that a restore and pruning make to the records of reviews, which `formwork-deploy` defines.
 //!
-//! A *review* is a plan that was submitted for approval.
+//! A review is a plan that was submitted for approval.
 
 use crate::sql::SqlTables;
 use crate::{ListQuery, StoredObject};

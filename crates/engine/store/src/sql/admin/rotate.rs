@@ -1,6 +1,6 @@
 //! Encrypts every sealed value of a ledger for a new instance key.
 //!
-//! A *sealed* value is an encrypted one. The *instance key* encrypts all of a ledger's secrets.
+//! A sealed value is an encrypted one. The *instance key* encrypts all of a ledger's secrets.
 
 use super::layout::{Record, Table, param, places, tables_of};
 use super::{AdminError, Ledger, with_inheritance};

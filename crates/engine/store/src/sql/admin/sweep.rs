@@ -1,10 +1,10 @@
 //! Deletes the blobs that no record refers to, without scanning the records under the write lock.
 //!
-//! A writer refers to an existing blob only after finding it by its hash. So a blob that seems unused is first *retired*:
+//! A writer refers to an existing blob only after finding it by its hash. So a blob that seems unused is first retired:
 //! its hash is replaced, and it can gain no reference. A second scan then finds those that gained one before that.
 //! A retired blob that is still in use stays readable, and only is not shared with later records.
 //!
-//! A *blob* is a piece of text that several records share.
+//! A blob is a piece of text that several records share.
 
 use super::{AdminError, Ledger};
 use crate::sql::blobs::{PACKED, blobs_of};
