@@ -2,8 +2,6 @@
 
 use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
 use formwork_deploy::authorise::Clearance;
-use formwork_deploy::consult::Consultation;
-use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
@@ -53,49 +51,6 @@ pub(crate) async fn admit_declarations(
 ) -> Result<(), ControlError> {
     clearance.authorise_declared(desired, rows).await?;
     pipeline.versions.check_declared(desired).await
-}
-
-/// Reads the objects of rows, each at the address that its target is declared with.
-pub(crate) struct ObjectReader<'a> {
-    pub(crate) pipeline: &'a Pipeline,
-    pub(crate) clearance: &'a Clearance,
-    pub(crate) desired: &'a Desired,
-    pub(crate) rows: &'a [Row],
-    pub(crate) relocations: &'a Relocations,
-}
-
-impl ObjectReader<'_> {
-    /// Reads the candidates, apart from those whose reads `--refresh` defers.
-    pub(crate) async fn read_or_defer(
-        &self,
-        candidates: Vec<&Row>,
-        consultation: &mut Consultation,
-    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let places = &self.relocations.places;
-        let to_read =
-            self.pipeline.consultant.defer_reads(candidates, self.rows, places, consultation).await?;
-        self.read(to_read, consultation).await
-    }
-
-    /// Reads the wanted rows, if their reads were deferred.
-    pub(crate) async fn read_deferred(
-        &self,
-        wanted: &BTreeSet<RowId>,
-        consultation: &mut Consultation,
-    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let to_read = consultation.take_deferred(wanted, self.rows);
-        self.read(to_read, consultation).await
-    }
-
-    async fn read(
-        &self,
-        to_read: Vec<Row>,
-        consultation: &Consultation,
-    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let Self { pipeline, clearance, desired, rows, relocations } = *self;
-        let fresh = &consultation.fresh;
-        pipeline.observer.observe_as_declared(clearance, desired, relocations, to_read, rows, fresh).await
-    }
 }
 
 /// The phase `plan` of a destroy, which reads no object and asks no provider.

@@ -13,7 +13,7 @@ use super::skips::report_kept_drift;
 use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
 use crate::records::misspelt_stacks::StackLabels;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, OnFailure, Plan, ResourceDesired, Step, is_target_stack,
+    Action, Desired, Diagnostic, Diagnostics, OnFailure, Plan, ResourceDesired, Step, is_target_stack,
 };
 use formwork_deploy::authorise::Clearance;
 use formwork_deploy::consult::Consulted;
@@ -27,6 +27,9 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
+
+/// Adapts an input to the objects that were just read.
+type AfterReads<'a> = dyn FnMut(&mut FormaPlanInput) -> Result<(), ControlError> + Send + 'a;
 
 /// The complete plan of a desired state, whose hash is not fixed yet.
 pub struct PlannedState {
@@ -79,7 +82,7 @@ impl FormaPlanner {
             let matched = matched_rows(&input.request(self));
             keep_safeguards(&mut input.desired, &input.rows, matched, &self.services.catalog, |_, _| false);
         }
-        if has_kept_parts(&input.desired) {
+        if !input.is_incomplete && has_kept_parts(&input.desired) {
             let matched = matched_rows(&input.request(self));
             let used =
                 self.pipeline.preparer.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
@@ -104,7 +107,9 @@ impl FormaPlanner {
             output = self.with_cascade(clearance, &mut input, output, options.on_failure).await?;
         }
         report_kept_drift(&input.skips, kept, &mut output)?;
-        self.check_accepted(clearance, &input.desired, &output.plan).await?;
+        if options.validates {
+            self.check_accepted(clearance, &input.desired, &output.plan).await?;
+        }
         let consent = forced::consent(&options, &output.plan)?;
         Ok(PlannedState { input, output, consent, options })
     }
@@ -157,6 +162,7 @@ impl FormaPlanner {
         prepared.overwrite_consent = options.stops_for_drift.then_some(consent);
         prepared.observed = input.observed;
         prepared.known_places = input.relocations.places;
+        prepared.is_incomplete = input.is_incomplete;
         prepared.is_unattended = options.is_unattended;
         Ok((prepared, CommandChecks { planner: self, options, warnings, marked }))
     }
@@ -189,20 +195,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         Box::pin(self.prepare_generated(input)).await?;
-        // Planning may find that it needs objects whose reads were deferred. Read those, and plan again.
-        let planned = loop {
-            let mut consultation = std::mem::take(&mut input.consultation);
-            let consulted =
-                self.pipeline.consultant.consult(clearance, &input.request(self), &mut consultation).await;
-            input.consultation = consultation;
-            match consulted? {
-                Consulted::Done(planned) => break *planned,
-                Consulted::NeedsReads(wanted) => {
-                    Box::pin(self.read_deferred(clearance, input, &wanted)).await?;
-                }
-            }
-        };
-        let error = match planned {
+        let error = match self.read_and_plan(clearance, input, &mut |_| Ok(())).await? {
             Ok(mut planning) => {
                 planning.secrets.append(&mut input.rotations.texts);
                 return Ok(planning);
@@ -210,6 +203,33 @@ impl FormaPlanner {
             Err(found) => safeguards::unplannable(&found),
         };
         Err(self.with_stack_hints(clearance, input, error).await)
+    }
+
+    /// Consults providers, and plans again for as long as planning needs objects whose reads were deferred. `after_reads`
+    /// may adapt the declarations to those. The inner result is the planner's, which each front end words in its own terms.
+    pub(crate) async fn read_and_plan(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        after_reads: &mut AfterReads<'_>,
+    ) -> Result<Result<PlanOutput, Diagnostics>, ControlError> {
+        // A provider would reject a declaration whose values are left out.
+        if input.is_incomplete {
+            return Ok(plan(&input.request(self)));
+        }
+        loop {
+            let mut consultation = std::mem::take(&mut input.consultation);
+            let consulted =
+                self.pipeline.consultant.consult(clearance, &input.request(self), &mut consultation).await;
+            input.consultation = consultation;
+            match consulted? {
+                Consulted::Done(planned) => return Ok(*planned),
+                Consulted::NeedsReads(wanted) => {
+                    Box::pin(self.read_deferred(clearance, input, &wanted)).await?;
+                    after_reads(input)?;
+                }
+            }
+        }
     }
 
     /// Plans without consulting providers. The result shows the order of steps and must not be applied.

@@ -1,6 +1,5 @@
 //! Loads the rows that a plan needs, and reads their objects.
 
-use super::common::ObjectReader;
 use super::selection::referred_by;
 use super::{FormaPlanInput, FormaPlanner, referred};
 use crate::records::reaped::ReapedTargets;
@@ -28,18 +27,14 @@ impl FormaPlanner {
         input: &'a mut FormaPlanInput,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let (rows, known) = self.stored_rows(input).await?;
-            clearance.authorise_declared(&input.desired, &rows).await?;
+            (input.rows, input.known) = self.stored_rows(input).await?;
+            clearance.authorise_declared(&input.desired, &input.rows).await?;
             clearance.audit_secrets().await?;
             input.relocations.may_connect &= clearance.may_connect();
             input.consultation.opinions.restricted = !clearance.may_connect();
-            // Find the rows that move to another stack, label or target.
-            let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
-            self.pipeline
-                .observer
-                .relocate(clearance, &mut input.desired, &rows, &known, &mut input.relocations, reads)
-                .await?;
+            self.relocate(clearance, input).await?;
             let desired = &input.desired;
+            let rows = &input.rows;
             let moved: BTreeSet<&RowId> =
                 input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
             // The stacks that the forma itself may change, as opposed to those that only a cascade reaches.
@@ -54,7 +49,7 @@ impl FormaPlanner {
             let reaped = ReapedTargets::among(
                 rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)),
             );
-            let unpatched = unpatched_rows(desired, &rows);
+            let unpatched = unpatched_rows(desired, rows);
             let to_see = |row: &&Row| {
                 let may_change = declares.contains(&row.stack) && !unpatched.contains(&row.id)
                     || input.cascade.has(&row.id)
@@ -63,21 +58,36 @@ impl FormaPlanner {
                     && self.pipeline.locator.can_be_read(row)
                     && !reaped.hides(row)
                     && !input.skips.rows.contains_key(&row.id)
-                    && !input.observed.contains_key(&row.id)
             };
-            let candidates = rows.iter().filter(to_see).collect();
-            let reader = ObjectReader {
-                pipeline: &self.pipeline,
-                clearance,
-                desired,
-                rows: &rows,
-                relocations: &input.relocations,
-            };
-            input.observed.extend(reader.read_or_defer(candidates, &mut input.consultation).await?);
-            input.rows = rows;
-            input.known = known;
-            Ok(())
+            let wanted: BTreeSet<RowId> = rows.iter().filter(to_see).map(|row| row.id.clone()).collect();
+            self.read_or_defer(clearance, input, &wanted).await
         })
+    }
+
+    /// Finds the rows that move to another stack, label or target, and the targets that only change their address.
+    pub(crate) async fn relocate(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, rows, known, observed, relocations, consultation, .. } = input;
+        let reads = RelocationReads { observed, fresh: &consultation.fresh };
+        self.pipeline.observer.relocate(clearance, desired, rows, known, relocations, reads).await
+    }
+
+    /// Reads the objects of some rows, apart from those that were read already or whose reads `--refresh` defers.
+    pub(crate) async fn read_or_defer(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        wanted: &BTreeSet<RowId>,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { rows, observed, relocations, consultation, .. } = &mut *input;
+        let unread =
+            rows.iter().filter(|row| wanted.contains(&row.id) && !observed.contains_key(&row.id)).collect();
+        let to_read =
+            self.pipeline.consultant.defer_reads(unread, rows, &relocations.places, consultation).await?;
+        self.read(clearance, input, to_read).await
     }
 
     /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
@@ -119,9 +129,25 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
         wanted: &BTreeSet<RowId>,
     ) -> Result<(), ControlError> {
+        let to_read = input.consultation.take_deferred(wanted, &input.rows);
+        self.read(clearance, input, to_read).await
+    }
+
+    /// Reads objects, each at the address that its target is declared with.
+    async fn read(
+        &self,
+        clearance: &Clearance,
+        input: &mut FormaPlanInput,
+        to_read: Vec<Row>,
+    ) -> Result<(), ControlError> {
         let FormaPlanInput { desired, rows, observed, relocations, consultation, .. } = input;
-        let reader = ObjectReader { pipeline: &self.pipeline, clearance, desired, rows, relocations };
-        observed.extend(reader.read_deferred(wanted, consultation).await?);
+        let fresh = &consultation.fresh;
+        let seen = self
+            .pipeline
+            .observer
+            .observe_as_declared(clearance, desired, relocations, to_read, rows, fresh)
+            .await?;
+        observed.extend(seen);
         Ok(())
     }
 }

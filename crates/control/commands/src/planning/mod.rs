@@ -40,7 +40,7 @@ pub(crate) mod validate;
 use cascade::Cascade;
 use common::request_from_rows;
 use formwork_core_model::{
-    Desired, Observation, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
+    Desired, Observation, OperationKind, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::Consultation;
@@ -55,8 +55,9 @@ use source_rows::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Inputs for planning a forma. They grow as planning finds more stacks and rows that it needs.
+/// Inputs for planning a desired state. They grow as planning finds more stacks and rows that it needs.
 pub struct FormaPlanInput {
+    pub kind: OperationKind,
     pub desired: Desired,
     pub rows: Vec<Row>,
     pub known: KnownStacks,
@@ -76,11 +77,14 @@ pub struct FormaPlanInput {
     pub released: BTreeSet<RowId>,
     /// The references whose planned values are wanted.
     pub watched: Vec<Ref>,
+    /// For the preview of a template: whether the properties that use a parameter without a value are left out.
+    pub is_incomplete: bool,
 }
 
 impl FormaPlanInput {
     pub fn new(desired: Desired) -> Self {
         Self {
+            kind: OperationKind::Update,
             desired,
             rows: Vec::new(),
             known: KnownStacks::new(),
@@ -96,12 +100,14 @@ impl FormaPlanInput {
             view: None,
             released: BTreeSet::new(),
             watched: Vec::new(),
+            is_incomplete: false,
         }
     }
 
     /// Borrows these inputs as a request to the planner.
     pub(crate) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
         PlanRequest {
+            kind: self.kind,
             known: &self.known,
             going: &self.cascade.going,
             released: &self.released,
@@ -110,6 +116,7 @@ impl FormaPlanInput {
             observations: &self.observed,
             imports: &self.imports,
             watched: &self.watched,
+            incomplete: self.is_incomplete,
             ..request_from_rows(&self.desired, &self.rows, &planner.services.catalog, &planner.services.key)
         }
     }
@@ -137,7 +144,7 @@ pub fn referred(desired: &Desired) -> KnownStacks {
     known
 }
 
-/// Loads and plans a desired state with its cascades. Every command on the stacks of formae calls it.
+/// Loads and plans a desired state with its cascades. Every command that applies a forma or a template calls it.
 pub struct FormaPlanner {
     pub(crate) services: Arc<Services>,
     pub(crate) pipeline: Arc<Pipeline>,

@@ -28,6 +28,8 @@ pub struct PlanOptions {
     /// Whether safeguards such as `protect` stay, although an earlier declaration lacks them. An apply lifts them as
     /// its source says, and a present declaration has them already.
     pub keeps_safeguards: bool,
+    /// Whether plugins validate the declarations that the plan sends. A template has all of its own validated first.
+    pub validates: bool,
     /// Whether every write asks its plugin to put back what it has replaced, and not only those of marked rows.
     pub puts_back: bool,
     /// Whether the delete of an object that an undo has kept needs `--force=LABEL`.
@@ -79,6 +81,7 @@ impl Default for PlanOptions {
             dependents: Dependents::NeedFlag,
             on_failure: OnFailure::Continue,
             keeps_safeguards: false,
+            validates: true,
             puts_back: false,
             confirms_kept_deletes: false,
             checks_environments: true,

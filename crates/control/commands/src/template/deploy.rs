@@ -116,7 +116,7 @@ impl Formations {
                 options: &request.options,
                 on_failure: request.on_failure,
             };
-            let mut prepared = self.planner.prepare_formation(&mut checked, &plan_input).await?;
+            let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
             check_metadata(request.metadata.as_ref())?;
             let stack = StackId::from(ids::mint("form"));
             let operation = OperationId::from(ids::mint("form_op"));
@@ -201,7 +201,7 @@ impl Formations {
             options: &request.options,
             on_failure: request.on_failure,
         };
-        let mut prepared = self.planner.prepare_formation(&mut checked, &plan_input).await?;
+        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,

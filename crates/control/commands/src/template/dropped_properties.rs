@@ -6,6 +6,7 @@
 //! Only what the last successful deploy or a later one declared is removed. An object may have been sent more: earlier
 //! releases kept every omitted property, and an import counts all live ones as sent.
 
+use crate::records::formations::FormationRecord;
 use crate::records::formations::declared_properties::DeclaredProperties;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Json, Observation, Ownership, Path,
@@ -25,7 +26,18 @@ pub(super) struct EarlierDeclarations<'a> {
     pub(crate) rows: Vec<Option<&'a Row>>,
 }
 
-impl EarlierDeclarations<'_> {
+impl<'a> EarlierDeclarations<'a> {
+    /// `matched` has the index of each resource's row.
+    pub(super) fn new(
+        record: &'a FormationRecord,
+        template: &'a Json,
+        matched: Vec<Option<usize>>,
+        rows: &'a [Row],
+    ) -> Self {
+        let rows = matched.into_iter().map(|row| row.map(|row| &rows[row])).collect();
+        Self { template, declared: &record.doc.declared_properties, rows }
+    }
+
     /// Whether the stored template or a later, failed deploy has declared a property of a row.
     pub(super) fn declares(&self, row: &Row, name: &str) -> bool {
         self.declared.has(self.template, row, name)

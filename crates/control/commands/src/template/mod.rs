@@ -43,13 +43,13 @@ pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
 
+use crate::planning::FormaPlanner;
 use formwork_access::Authoriser;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_platform::Platform;
 use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
 use formwork_store_core::Store;
-use phases::TemplatePlanner;
 use std::sync::Arc;
 
 /// Checks and lowers templates, independently of any formation.
@@ -95,7 +95,7 @@ pub struct Formations {
     services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     templates: Arc<Templates>,
-    planner: TemplatePlanner,
+    planner: FormaPlanner,
     store: Arc<dyn Store>,
     pipeline: Arc<Pipeline>,
     platform: Arc<Platform>,
@@ -114,7 +114,7 @@ impl Formations {
             services: services.clone(),
             authoriser: authoriser.clone(),
             templates: templates.clone(),
-            planner: TemplatePlanner::new(services, templates, pipeline),
+            planner: FormaPlanner::new(services, pipeline),
             store: store.clone(),
             pipeline: pipeline.clone(),
             platform: platform.clone(),

@@ -1,79 +1,35 @@
-//! The phases that turn a template into a plan which the guards can assess. Each takes the result of the one before.
-//!
-//! A *consultation* holds the reads and the answers of providers for one plan.
+//! Lowers a template to the input and the options of [`FormaPlanner`](crate::planning::FormaPlanner), and adds the rules
+//! that only templates have.
 
 use super::dropped_properties::{EarlierDeclarations, KeptSecrets, keep_write_only, mark_for_removal};
 use super::plan::{FormationPlanInput, ObservePolicy, PLACEHOLDER_ID, TemplateSource};
 use super::prepare::CheckedTemplate;
-use super::{Templates, kept_properties};
-use crate::planning::common::{ObjectReader, admit_declarations, request_from_rows};
+use super::{Formations, kept_properties};
+use crate::planning::FormaPlanInput;
+use crate::planning::common::{admit_declarations, request_from_rows};
+use crate::planning::desired_state::PlannedState;
+use crate::planning::options::{Dependents, PlanOptions};
 use crate::records::formations::FormationRecord;
+use crate::records::formations::notes::notes;
 use crate::records::former_addresses::FormerRows;
 use formwork_core_model::{
-    Desired, Diagnostic, Json, Observation, OperationKind, RefTarget, ResourceDesired, Row, RowId, Severity,
-    StackKey,
+    Desired, Diagnostic, Json, OperationKind, RefTarget, ResourceDesired, Row, Severity, StackKey,
 };
 use formwork_deploy::authorise::each_ref;
-use formwork_deploy::consult::{Consultation, Consulted};
-use formwork_deploy::locate::relocations::Relocations;
-use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::consult::Consultation;
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::prepare::kept_parts::has_kept_parts;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
 use formwork_deploy::shared::request::Refresh;
 use formwork_deploy::shared::secrets::kept_secrecy::keep_secrecy;
 use formwork_deploy::shared::secrets::later_secrets::earlier_rows;
 use formwork_engine::progress::{self, Phase};
 use formwork_formation::missing_parameters;
-use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, matched_rows, plan};
+use formwork_planner::{PlanRequest, matched_rows};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
-use formwork_services::services::Services;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-/// Declarations that are authorised and valid, with the formation's rows. No object has been read.
-struct Declared {
-    desired: Desired,
-    rows: Vec<Row>,
-    /// The errors for the parameters without a value.
-    missing: Vec<Diagnostic>,
-    /// Whether the properties that use those parameters are left out.
-    incomplete: bool,
-}
-
-/// Declarations with their live objects.
-struct Loaded {
-    declared: Declared,
-    relocations: Relocations,
-    observed: BTreeMap<RowId, Observation>,
-    imports: Imports,
-    consultation: Consultation,
-}
-
-/// A plan whose steps are final.
-struct Planned {
-    loaded: Loaded,
-    output: PlanOutput,
-    kept: KeptSecrets,
-}
-
-/// Plans the deploy of a template.
-pub(super) struct TemplatePlanner {
-    pub(super) services: Arc<Services>,
-    pub(super) templates: Arc<Templates>,
-    pub(super) pipeline: Arc<Pipeline>,
-}
-
-impl TemplatePlanner {
-    pub(super) fn new(
-        services: &Arc<Services>,
-        templates: &Arc<Templates>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
-        Self { services: services.clone(), templates: templates.clone(), pipeline: pipeline.clone() }
-    }
-
+impl Formations {
     /// Reads the live state and plans.
     pub(super) async fn prepare_formation(
         &self,
@@ -81,10 +37,20 @@ impl TemplatePlanner {
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<PreparedPlan, ControlError> {
         let _phase = progress::enter(Phase::Planning);
-        let declared = Box::pin(self.declare(checked, plan_input)).await?;
-        let loaded = Box::pin(self.load(checked, plan_input, declared)).await?;
-        let planned = Box::pin(self.plan(checked, plan_input, loaded)).await?;
-        let prepared = Box::pin(self.prepare(checked, plan_input, planned)).await?;
+        let mut input = Box::pin(self.declare(checked, plan_input)).await?;
+        Box::pin(self.load(checked, plan_input, &mut input)).await?;
+        let (state, kept) = Box::pin(self.plan_steps(checked, plan_input, input)).await?;
+        let omitted = self.kept_property_warnings(plan_input, checked.template.raw(), &state)?;
+        let catalog = &*self.services.catalog;
+        let mut notes =
+            notes(&checked.template, plan_input.supplied, &state.input.desired, catalog, &state.output.plan);
+        notes.kept_secrets = kept.names;
+        notes.origin = Some(plan_input.origin());
+        // A formation has other checks than the stack of a forma.
+        let (mut prepared, _) =
+            Box::pin(self.planner.prepare(plan_input.clearance, state, Vec::new())).await?;
+        prepared.notes = notes;
+        prepared.warnings.splice(..0, checked.warnings.drain(..).chain(kept.warnings).chain(omitted));
         if let Some(record) = plan_input.existing {
             super::owner::check_deletes(&record.doc, plan_input.options, &prepared.plan)?;
         }
@@ -96,7 +62,7 @@ impl TemplatePlanner {
         &self,
         checked: &mut CheckedTemplate,
         plan_input: &FormationPlanInput<'_>,
-    ) -> Result<Declared, ControlError> {
+    ) -> Result<FormaPlanInput, ControlError> {
         let _stage = Stage::for_names("declare", || BTreeSet::from([plan_input.name.to_owned()]));
         let clearance = plan_input.clearance;
         let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
@@ -123,8 +89,10 @@ impl TemplatePlanner {
         self.check_target_configs(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let missing = missing_parameters(&checked.template, plan_input.supplied);
-        let incomplete = !plan_input.strict && !missing.is_empty();
-        Ok(Declared { desired, rows, missing, incomplete })
+        let is_incomplete = !plan_input.strict && !missing.is_empty();
+        checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
+        let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
+        Ok(FormaPlanInput { kind, rows, is_incomplete, ..FormaPlanInput::new(desired) })
     }
 
     /// Reads the live objects, and those to import.
@@ -132,135 +100,67 @@ impl TemplatePlanner {
         &self,
         checked: &CheckedTemplate,
         plan_input: &FormationPlanInput<'_>,
-        mut declared: Declared,
-    ) -> Result<Loaded, ControlError> {
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
         let clearance = plan_input.clearance;
-        let incomplete = declared.incomplete;
-        let Declared { desired, rows, .. } = &mut declared;
-        let _stage = Stage::for_desired("load", desired);
-        let mut consultation = self.consultation(plan_input, checked.template.raw(), desired, incomplete)?;
-        let (mut relocations, observed) =
-            self.observe_formation(plan_input, desired, rows, &mut consultation).await?;
-        relocations.facts.is_from_history = plan_input.template_source != TemplateSource::Request;
-        let imports = self
-            .pipeline
-            .importer
+        let _stage = Stage::for_desired("load", &input.desired);
+        input.consultation =
+            self.consultation(plan_input, checked.template.raw(), &input.desired, input.is_incomplete)?;
+        self.pipeline
+            .host
+            .check_host_access(clearance, &input.desired, &input.rows, &[], clearance.may_connect())
+            .await?;
+        if plan_input.existing.is_some() && plan_input.observe == ObservePolicy::Live {
+            input.relocations.may_connect = clearance.may_connect();
+            input.relocations.take_over = plan_input.options.take_over;
+            self.planner.relocate(clearance, input).await?;
+            let all: BTreeSet<_> = input.rows.iter().map(|row| row.id.clone()).collect();
+            self.planner.read_or_defer(clearance, input, &all).await?;
+        }
+        input.relocations.facts.is_from_history = plan_input.template_source != TemplateSource::Request;
+        let FormaPlanInput { desired, rows, imports, consultation, .. } = input;
+        let importer = &self.pipeline.importer;
+        *imports = importer
             .imports(clearance, desired, rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
             .await?;
-        Ok(Loaded { declared, relocations, observed, imports, consultation })
+        Ok(())
     }
 
     /// Plans the steps, and rejects a plan that loses an object which cannot be created again.
-    async fn plan(
+    async fn plan_steps(
         &self,
         checked: &CheckedTemplate,
         plan_input: &FormationPlanInput<'_>,
-        mut loaded: Loaded,
-    ) -> Result<Planned, ControlError> {
+        input: FormaPlanInput,
+    ) -> Result<(PlannedState, KeptSecrets), ControlError> {
         let clearance = plan_input.clearance;
-        let Loaded { declared, relocations, observed, imports, consultation } = &mut loaded;
-        let incomplete = declared.incomplete;
-        let Declared { desired, rows, .. } = declared;
-        let _stage = Stage::for_desired("plan", desired);
-        if !incomplete && has_kept_parts(desired) {
-            let matched = self.matched(desired, rows, &relocations.facts);
-            self.pipeline.preparer.fill_kept_parts(desired, rows, matched).await?;
-        }
-        let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
+        let mut open = self.planner.begin_plan(clearance, input, plan_options()).await?;
+        let input = &mut open.input;
         // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
         let is_from_past = plan_input.template_source != TemplateSource::Request;
-        let lowered = (is_from_past && consultation.may_read_more()).then(|| desired.clone());
-        // A property whose parameter has no value yet is left out, but still declared.
-        let mut kept = if incomplete {
-            KeptSecrets::default()
-        } else {
-            self.drop_omitted(plan_input, desired, rows, &relocations.facts, observed)?
-        };
-        // Plan again for as long as planning asks for objects whose reads were deferred.
-        let planning = loop {
-            let request = PlanRequest {
-                kind,
-                moves: &relocations.facts,
-                observations: observed,
-                imports,
-                incomplete,
-                ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
-            };
-            // A provider would reject a declaration whose values are left out.
-            if incomplete {
-                break plan(&request);
-            }
-            let wanted = match self.pipeline.consultant.consult(clearance, &request, consultation).await? {
-                Consulted::Done(planning) => break *planning,
-                Consulted::NeedsReads(wanted) => wanted,
-            };
-            let reader = ObjectReader { pipeline: &self.pipeline, clearance, desired, rows, relocations };
-            observed.extend(Box::pin(reader.read_deferred(&wanted, consultation)).await?);
+        let lowered = (is_from_past && input.consultation.may_read_more()).then(|| input.desired.clone());
+        let mut kept = self.drop_omitted(plan_input, input)?;
+        let mut after_reads = |input: &mut FormaPlanInput| -> Result<(), ControlError> {
             if let Some(lowered) = &lowered {
-                desired.clone_from(lowered);
-                kept = self.drop_omitted(plan_input, desired, rows, &relocations.facts, observed)?;
+                input.desired.clone_from(lowered);
+                kept = self.drop_omitted(plan_input, input)?;
             }
+            Ok(())
         };
-        let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
-        self.check_portable(&checked.template, desired, &output.plan, rows)?;
+        let planned = self.planner.read_and_plan(clearance, input, &mut after_reads).await?;
+        let output = planned.map_err(|found| ControlError::invalid_template(&found))?;
+        self.check_portable(&checked.template, &input.desired, &output.plan, &input.rows)?;
         if plan_input.template_source.revision().is_some() {
+            let services = &self.services;
             super::older_objects::check_none_deleted(
-                &*self.services.reader,
-                &self.services.catalog,
+                &*services.reader,
+                &services.catalog,
                 &output.plan,
-                rows,
+                &input.rows,
             )
             .await?;
         }
-        Ok(Planned { loaded, output, kept })
-    }
-
-    /// Fixes the plan's hash, and adds its warnings and its notes for the history.
-    async fn prepare(
-        &self,
-        checked: &mut CheckedTemplate,
-        plan_input: &FormationPlanInput<'_>,
-        planned: Planned,
-    ) -> Result<PreparedPlan, ControlError> {
-        let Planned { loaded, output, mut kept } = planned;
-        let Loaded { declared, relocations, observed, mut consultation, .. } = loaded;
-        let Declared { desired, rows, missing, incomplete } = declared;
-        let _stage = Stage::for_desired("prepare", &desired);
-        let prepared = self.pipeline.preparer.prepare(output, rows).await?;
-        let mut prepared = PreparedPlan {
-            observed,
-            known_places: relocations.places,
-            is_incomplete: incomplete,
-            ..prepared
-        };
-        let template = checked.template.raw();
-        let moves = &relocations.facts;
-        kept.warnings.extend(self.kept_property_warnings(plan_input, template, &desired, &prepared, moves)?);
-        prepared.unasked = std::mem::take(&mut consultation.unasked);
-        prepared.asked = std::mem::take(&mut consultation.asked);
-        self.pipeline.preparer.report_unread(&mut consultation, &mut prepared).await?;
-        self.pipeline.consultant.keep_reads(plan_input.clearance, prepared.hash, consultation);
-        checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
-        prepared.notes = crate::records::formations::notes::notes(
-            &checked.template,
-            plan_input.supplied,
-            &desired,
-            &*self.services.catalog,
-            &prepared.plan,
-        );
-        prepared.notes.kept_secrets = kept.names;
-        prepared.notes.origin = Some(plan_input.origin());
-        prepared.warnings.splice(..0, checked.warnings.drain(..).chain(kept.warnings));
-        Ok(prepared)
-    }
-
-    /// The index of each declared resource's row.
-    fn matched(&self, desired: &Desired, rows: &[Row], moves: &MoveFacts) -> Vec<Option<usize>> {
-        matched_rows(&PlanRequest {
-            moves,
-            incomplete: true,
-            ..request_from_rows(desired, rows, &self.services.catalog, &self.services.key)
-        })
+        Ok((self.planner.finish_plan(clearance, open, output).await?, kept))
     }
 
     /// Gives each resource that is declared under a former id or name an alias, which pairs it with its row.
@@ -303,7 +203,8 @@ impl TemplatePlanner {
                 rows.iter().filter(|row| row.is_live()).map(|row| row.id.clone()).collect();
             deleted.retain(|row| seen.insert(row.id.clone()));
         }
-        let matched = self.matched(desired, rows, &MoveFacts::default());
+        let matched =
+            matched_rows(&request_from_rows(desired, rows, &self.services.catalog, &self.services.key));
         // Passing a parameter is an edit too. Its default is not, since the stored template may be that of a revision.
         let is_passed = |resource: &ResourceDesired, name: &str| {
             let value = &template["resources"][resource.label.as_str()]["properties"][name];
@@ -322,23 +223,18 @@ impl TemplatePlanner {
     /// revision keeps write-only secrets instead; those are returned.
     fn drop_omitted(
         &self,
-        input: &FormationPlanInput<'_>,
-        desired: &mut Desired,
-        rows: &[Row],
-        moves: &MoveFacts,
-        observed: &BTreeMap<RowId, Observation>,
+        plan_input: &FormationPlanInput<'_>,
+        input: &mut FormaPlanInput,
     ) -> Result<KeptSecrets, ControlError> {
         let mut kept = KeptSecrets::default();
-        let Some(record) = input.existing else { return Ok(kept) };
+        // A property whose parameter has no value yet is left out, but still declared.
+        let Some(record) = plan_input.existing.filter(|_| !input.is_incomplete) else { return Ok(kept) };
         // A template that cannot be decrypted must not keep another from replacing it.
         let template = record.template(&self.services.key).unwrap_or_default();
-        let matched = self.matched(desired, rows, moves);
-        let earlier = EarlierDeclarations {
-            template: &template,
-            declared: &record.doc.declared_properties,
-            rows: matched.into_iter().map(|row| row.map(|row| &rows[row])).collect(),
-        };
-        if input.template_source != TemplateSource::Request {
+        let matched = matched_rows(&input.request(&self.planner));
+        let FormaPlanInput { desired, rows, observed, .. } = input;
+        let earlier = EarlierDeclarations::new(record, &template, matched, rows);
+        if plan_input.template_source != TemplateSource::Request {
             kept = keep_write_only(desired, &earlier, observed, &self.services.catalog);
         }
         mark_for_removal(desired, &earlier, &self.services.catalog)?;
@@ -350,28 +246,20 @@ impl TemplatePlanner {
     /// and if a `sub` or a provider's default would keep its present value.
     fn kept_property_warnings(
         &self,
-        input: &FormationPlanInput<'_>,
+        plan_input: &FormationPlanInput<'_>,
         new_template: &Json,
-        desired: &Desired,
-        prepared: &PreparedPlan,
-        moves: &MoveFacts,
+        state: &PlannedState,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        if prepared.is_incomplete {
-            return Ok(Vec::new());
-        }
-        let Some(record) = input.existing else { return Ok(Vec::new()) };
+        let FormaPlanInput { desired, rows, is_incomplete, .. } = &state.input;
+        let Some(record) = plan_input.existing.filter(|_| !*is_incomplete) else { return Ok(Vec::new()) };
         let template = record.template(&self.services.key).unwrap_or_default();
-        let matched = self.matched(desired, &prepared.rows, moves);
-        let earlier = EarlierDeclarations {
-            template: &template,
-            declared: &record.doc.declared_properties,
-            rows: matched.into_iter().map(|row| row.map(|row| &prepared.rows[row])).collect(),
-        };
+        let matched = matched_rows(&state.input.request(&self.planner));
+        let earlier = EarlierDeclarations::new(record, &template, matched, rows);
         let mut warnings = kept_properties::lost_secrets(desired, &earlier, &self.services.catalog);
         warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
-        let kept = kept_properties::warnings(desired, &earlier, &prepared.plan, &self.services.catalog);
+        let kept = kept_properties::warnings(desired, &earlier, &state.output.plan, &self.services.catalog);
         warnings.extend(kept.defaults);
-        if let Some(number) = input.template_source.revision()
+        if let Some(number) = plan_input.template_source.revision()
             && !warnings.is_empty()
         {
             let errors =
@@ -425,6 +313,18 @@ impl TemplatePlanner {
             });
         }
         Ok(consultation)
+    }
+}
+
+/// The options of a template's plan. Nothing cascades from its one stack, and drift does not stop a deploy on the server.
+fn plan_options() -> PlanOptions {
+    PlanOptions {
+        dependents: Dependents::Stay,
+        validates: false,
+        stops_for_drift: false,
+        reports_reads: true,
+        records_files: false,
+        ..PlanOptions::default()
     }
 }
 

@@ -232,7 +232,7 @@ impl Formations {
             on_failure: request.on_failure,
             options,
         };
-        let mut prepared = self.planner.prepare_formation(&mut checked, &plan_input).await?;
+        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         prepared.lists_failed_reads = purpose == PlanUse::Preview;
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         prepared.warnings.retain(|warning| warning.code != ErrorCode::ParameterWithoutDefault);

@@ -1,22 +1,13 @@
 //! A template's targets: checks their configuration, finds those that it replaces, and checks that their resources can
 //! follow.
 
-use super::Templates;
-use super::phases::TemplatePlanner;
-use super::plan::{FormationPlanInput, ObservePolicy};
-use crate::planning::common::ObjectReader;
+use super::{Formations, Templates};
 use formwork_core_model::target::{TargetView, config_path};
-use formwork_core_model::{
-    Catalog as _, Desired, Diagnostics, Observation, Plan, ResourceDesired, Row, RowId,
-};
-use formwork_deploy::locate::relocations::Relocations;
-use formwork_deploy::observe::relocation::RelocationReads;
+use formwork_core_model::{Catalog as _, Desired, Diagnostics, Plan, ResourceDesired, Row};
 use formwork_deploy::shared::targets::replacement::{cannot_move, changed_keys, last_key, leaving};
 use formwork_formation::Template;
-use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
 use formwork_services::types::target_config::{TargetConfig, misconfigured};
-use std::collections::BTreeMap;
 
 impl Templates {
     /// The errors in the configurations of targets, by their plugins' schemas.
@@ -38,7 +29,7 @@ impl Templates {
     }
 }
 
-impl TemplatePlanner {
+impl Formations {
     /// Rejects a target whose configuration does not match its plugin's schema, unless the plugin has already created
     /// objects with exactly that configuration: a plugin may accept more than its schema describes.
     pub(super) fn check_target_configs(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
@@ -76,45 +67,6 @@ impl TemplatePlanner {
             changed.retain(|key| !self.services.catalog.config_may_change(namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();
         }
-    }
-
-    /// Reads a formation's objects, each at its target's new address, and detects those that only change address.
-    ///
-    /// # Errors
-    /// As [`relocate`](formwork_deploy::observe::Observer::relocate); `RATE_LIMITED`.
-    pub(super) async fn observe_formation(
-        &self,
-        plan_input: &FormationPlanInput<'_>,
-        desired: &mut Desired,
-        rows: &[Row],
-        consultation: &mut formwork_deploy::consult::Consultation,
-    ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
-        let clearance = plan_input.clearance;
-        let mut observed = BTreeMap::new();
-        self.pipeline.host.check_host_access(clearance, desired, rows, &[], clearance.may_connect()).await?;
-        if plan_input.existing.is_none() || plan_input.observe != ObservePolicy::Live {
-            return Ok((Relocations::default(), observed));
-        }
-        let may_connect = clearance.may_connect();
-        let mut relocations =
-            Relocations { may_connect, take_over: plan_input.options.take_over, ..Relocations::default() };
-        let fresh = &consultation.fresh;
-        self.pipeline
-            .observer
-            .relocate(
-                clearance,
-                desired,
-                rows,
-                &KnownStacks::new(),
-                &mut relocations,
-                RelocationReads { observed: &mut observed, fresh },
-            )
-            .await?;
-        let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).collect();
-        let reader =
-            ObjectReader { pipeline: &self.pipeline, clearance, desired, rows, relocations: &relocations };
-        observed.extend(reader.read_or_defer(unseen, consultation).await?);
-        Ok((relocations, observed))
     }
 
     /// Rejects the replacement of a target that has a resource which cannot be recreated elsewhere.
