@@ -213,7 +213,8 @@ impl<L: Life> Soak<L> {
         home.run(&update("second.json")).ok();
         assert_eq!(verified(home, &formation), "active");
         home.run(&update("second.json")).ok();
-        assert!(home.last_events(&formation).iter().all(|(_, action)| action == "no-op"));
+        let events = home.last_events(&formation);
+        assert!(!events.is_empty() && events.iter().all(|(_, action)| action == "no-op"), "{events:?}");
         let delete = ["delete-formation", "--formation-id", &formation];
         self.operation(home, &delete);
         if home.run(&["get-formation", &formation]).code == Some(0) {

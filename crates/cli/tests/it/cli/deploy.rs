@@ -53,7 +53,8 @@ fn the_example_becomes_active_and_a_second_deploy_does_nothing() {
     assert_eq!(before.len(), 10);
     let again = home.redeploy(id, "formation.yaml", &[]);
     assert_eq!(again["outputs"], formation["outputs"]);
-    assert!(home.last_events(id).iter().all(|(_, action)| action == "no-op"));
+    let events = home.last_events(id);
+    assert!(!events.is_empty() && events.iter().all(|(_, action)| action == "no-op"), "{events:?}");
     assert_eq!(home.objects(), before, "nothing was touched, times included");
 
     home.write("formation.yaml", EXAMPLE.replace("Support Bot", "Second Bot"));

@@ -106,7 +106,8 @@ fn a_template_ignores_a_password_and_a_limit_of_a_role() {
     let outside = live();
 
     write("canary-two", "one", &ignored);
-    assert!(home.changes(&id, "role.json").iter().all(|(_, action)| action == "no-op"));
+    let changes = home.changes(&id, "role.json");
+    assert!(!changes.is_empty() && changes.iter().all(|(_, action)| action == "no-op"), "{changes:?}");
     write("canary-two", "two", &ignored);
     let deployed = home.redeploy(&id, "role.json", &[]).to_string();
     assert_eq!((live(), ask("shobj_description(oid, 'pg_authid')").as_str()), (outside.clone(), "two"));

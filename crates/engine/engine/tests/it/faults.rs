@@ -29,7 +29,8 @@ async fn a_fault_at_any_write_is_recovered_from_without_a_double_create() {
             assert_eq!(handle.finished().await, succeeded(), "{fault:?} at write {number}");
             assert_eq!(world.provider.names(), ["a", "b", "c"], "{fault:?} at write {number}");
             assert_eq!(world.provider.created(), 3, "{fault:?} at write {number}");
-            assert!(world.rows().await.iter().all(|row| row.status == RowStatus::Created));
+            let statuses: Vec<_> = world.rows().await.iter().map(|row| row.status).collect();
+            assert_eq!(statuses, [RowStatus::Created; 3], "{fault:?} at write {number}");
         }
     }
 }

@@ -44,7 +44,8 @@ async fn resources_are_created_updated_and_deleted() {
     let plan = PlanMaker::new(OperationKind::Delete).deletes(&b, &[]).deletes(&a, &[0]).plan();
     assert_eq!(run(&engine, "op-3", plan, rows).await, succeeded());
     assert!(world.provider.objects().is_empty());
-    assert!(world.rows().await.iter().all(|row| row.status == RowStatus::Deleted));
+    let statuses: Vec<_> = world.rows().await.iter().map(|row| row.status).collect();
+    assert_eq!(statuses, [RowStatus::Deleted; 2]);
     assert!(engine.running().is_empty());
 }
 

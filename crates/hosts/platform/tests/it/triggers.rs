@@ -199,7 +199,7 @@ async fn only_triggers_that_are_called_have_a_secret() {
     let called = world.rest_create("trigger", made("webhook")).await.expect("made");
     let id = called["id"].as_str().expect("an id");
     let read = world.act("trigger", id, "secret").await.expect("a secret");
-    assert_eq!(read["secret"], called["secret"]);
+    assert_eq!(read["secret"], called["secret"].as_str().expect("a secret"));
     let manual = world.rest_create("trigger", made("manual")).await.expect("made");
     assert_eq!(manual.get("secret"), None);
     let id = manual["id"].as_str().expect("an id");

@@ -64,7 +64,10 @@ async fn both_protocols_carry_text_calls_usage_and_the_key_whole_and_streamed() 
         for call in world.provider.model_calls() {
             assert_eq!((call.header(header), call.instructions().as_str()), (value.as_str(), "Sé breve."));
         }
-        for trace in world.get("/traces").await["data"].as_array().expect("a page") {
+        let page = world.get("/traces").await;
+        let traces = page["data"].as_array().expect("a page");
+        assert!(!traces.is_empty(), "{kind}");
+        for trace in traces {
             assert_eq!(trace["steps"][1]["usage"]["total_tokens"], 19, "{kind}");
         }
     }

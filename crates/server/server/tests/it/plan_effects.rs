@@ -205,7 +205,8 @@ async fn a_formation_as_a_stack_lists_the_changes_that_have_no_step() {
         { "kind": "parameter", "stack": "site", "name": "Tier", "before": "small", "after": "large" },
     ]);
     assert_eq!((&answer["changes_required"], &answer["plan"]["settings"]), (&json!(true), &settings));
-    assert_eq!(world.post("/formations/plan", body).await.body.get("settings"), None);
+    let plain = world.post("/formations/plan", body).await;
+    assert_eq!((plain.status, plain.body.get("settings")), (200, None), "{}", plain.text);
 
     let path = "/formations/plan?destroy=true&as_stack=site";
     let deletion = world.post(path, json!({ "formation_id": formation })).await.body;

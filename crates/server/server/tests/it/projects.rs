@@ -99,7 +99,8 @@ async fn a_template_takes_its_model_from_the_project_and_is_warned_where_that_ha
     let route = json!({ "name": "r", "targets": [{ "ai_provider_id": provider, "model": "m" }] });
     let route = world.made("/model-routes", route).await;
     assert_eq!(set(&world, &project, json!({ "default_model_route_id": route })).await.status, 200);
-    assert_eq!(world.post("/formations/plan", plan).await.body["warnings"], Json::Null);
+    let planned = world.post("/formations/plan", plan).await;
+    assert_eq!((planned.status, &planned.body["warnings"]), (200, &Json::Null), "{}", planned.text);
     let formation = failed["id"].as_str().expect("an id");
     let deployed = world.redeploy(formation, &template).await;
     assert_eq!(deployed["status"], "active", "{deployed:#}");

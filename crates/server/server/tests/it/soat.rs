@@ -62,6 +62,7 @@ async fn prices_is_the_whole_list_and_data_a_page() {
         .send("PUT", &path, Some(&json!({ "prices": (0..60).map(price).collect::<Vec<_>>() })))
         .await
         .body;
+    assert_eq!(set["prices"].as_array().map(Vec::len), Some(60), "{set}");
     assert_eq!(set["prices"], set["data"]);
     let listed = world.get(&path).await.body;
     assert_eq!(["data", "prices"].map(|name| listed[name].as_array().map(Vec::len)), [Some(50), Some(60)]);

@@ -96,7 +96,8 @@ async fn a_harmless_setting_is_planned_fully_for_everybody() {
     let tagged = || configured(&in_zone("two"), json!({ "default_tags": { "team": "web" } }));
     let expected = scene.submit_as(&scene.admin, tagged()).await.unwrap();
     assert_eq!(scene.submit_as(&scene.planner(&[]), tagged()).await.unwrap(), expected);
-    assert!(scene.configs().iter().all(|config| config.get(CONFINED).is_none()));
+    let configs = scene.configs();
+    assert!(!configs.is_empty() && configs.iter().all(|config| config.get(CONFINED).is_none()));
 }
 
 #[tokio::test(start_paused = true)]

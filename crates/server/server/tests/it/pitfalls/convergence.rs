@@ -165,7 +165,7 @@ async fn every_declared_property_is_stored_and_the_next_plan_is_empty() {
     let again = world.redeploy(&formation, &template).await;
     assert_eq!(again["status"], "active", "{again}");
     let events = last_events(&world, &formation).await;
-    assert!(events.iter().all(|(_, action)| action == "no-op"), "{events:?}");
+    assert!(!events.is_empty() && events.iter().all(|(_, action)| action == "no-op"), "{events:?}");
 }
 
 #[tokio::test]
