@@ -1,108 +1,75 @@
-//! Which crate may depend on which. Dev-dependencies are not restricted.
+//! Which crate may depend on which: its folder is its layer. Dev-dependencies are not restricted.
 
 use super::{HACK, Member};
 use std::collections::BTreeSet;
 
-/// Each crate of the product, without its `formwork-` prefix, and the crates that it may depend on. A crate may only name
-/// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
-#[rustfmt::skip]
-const ALLOWED: &[(&str, &str)] = &[
-    ("cli", "lsp mcp client type-catalog console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
-        platform engine store hcl-import module-install provider-install hcl diagnostics files http plugin-kubernetes \
-        plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
-        pkl-project pkl-format pkl-core pkl-data pkl-parser"),
-    ("lsp", "client type-catalog api forma absorb files pkl-analysis pkl-format pkl-core"),
-    ("mcp", "api type-catalog"),
-    ("client", "type-catalog agent-runtime telemetry server api config control plugin-host forma formation absorb \
-        platform engine store diagnostics hcl libpq sandbox files pkl-http http pkl-external pkl-project pkl-core pkl-parser"),
-    ("type-catalog", "pkl-parser"),
-    ("telemetry", "server config control engine http plugin"),
-    ("agent-runtime", "server control identity platform store-core iam json-schema http"),
-    ("server", "api control forma-model platform engine-core"),
-    ("api", "http"),
-    ("console", ""),
-    ("config", "diagnostics files libpq plugin"),
-    ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
-    ("plugin-scaffold", ""),
-    ("control", "access background services deploy engine engine-core forma-model formation handler \
-        iam identity oidc planner platform plugin reviews commands store-core"),
-    ("background", "access services deploy engine forma-model iam identity platform reviews commands \
-        store-core"),
-    ("reviews", "access services deploy engine forma-model identity platform commands store-core"),
-    ("commands", "access services deploy engine engine-core forma-model formation hcl iam identity planner \
-        platform plugin store-core"),
-    ("deploy", "access services engine engine-core handler iam identity planner platform plugin \
-        store-core"),
-    ("access", "services engine forma-model iam identity oidc platform store-core"),
-    ("services", "engine forma-model formation handler identity oidc platform plugin store-core"),
-    ("identity", "store-core iam"),
-    ("oidc", "http"),
-    ("plugin-host", "forma files plugin pkl-project pkl-core pkl-data pkl-parser"),
-    ("forma", "forma-model absorb diagnostics hcl pkl-project pkl-format pkl-core pkl-data pkl-parser"),
-    ("hcl-import", "plugin-terraform forma-model hcl pkl-data"),
-    ("module-install", "provider-install plugin-terraform hcl files http pkl-data"),
-    ("plugin-kubernetes", "forma-model diagnostics sandbox http plugin pkl-data"),
-    ("plugin-terraform", "forma-model hcl sandbox files plugin pkl-data"),
-    ("forma-model", ""),
-    ("formation", "absorb diagnostics"),
-    ("absorb", ""),
-    ("platform", "store-core iam json-schema plugin"),
-    ("handler", "json-schema diagnostics http plugin"),
-    ("engine", "engine-core planner store-core plugin"),
-    ("engine-core", "planner"),
-    ("planner", ""),
-    ("store", "store-core libpq"),
-    ("store-core", ""),
-    ("iam", ""),
-    ("json-schema", ""),
-    ("provider-install", "http"),
-    ("diagnostics", ""),
-    ("pkl-http", "http pkl-project pkl-core"),
-    ("http", ""),
-    ("plugin-local", "plugin"),
-    ("plugin-postgres", "libpq plugin"),
-    ("plugin-conformance", "plugin"),
-    ("hcl", ""),
-    ("libpq", ""),
-    ("sandbox", ""),
-    ("plugin", ""),
-    ("core-model", ""),
-    ("model", ""),
-    ("secret", "files"),
-    ("files", ""),
-    ("rules", ""),
-    ("pkl-gen", "pkl-corpus pkl-core"),
-    ("pkl-corpus", ""),
-    ("pkl-test", "pkl-core pkl-data"),
-    ("pkl-external", "pkl-core"),
-    ("pkl-project", "pkl-core pkl-data pkl-parser"),
-    ("pkl-analysis", "pkl-parser"),
-    ("pkl-format", "pkl-parser"),
-    ("pkl-core", "pkl-data pkl-parser pkl-regex"),
-    ("pkl-data", "pkl-regex"),
-    ("pkl-parser", ""),
-    ("pkl-regex", ""),
+/// The folders of the product's crates, lowest first. A crate may use its own layer and lower ones. The first is the SDK.
+const LAYERS: [&str; 10] =
+    ["crates", "pkl", "base", "languages", "engine", "plugins", "hosts", "control", "server", "clients"];
+
+/// Layers, each with a lower one that it may not use.
+const SKIPPED_LAYERS: [(&str, &str); 2] = [("pkl", "crates"), ("plugins", "engine")];
+
+/// Crates, and those that they may not depend on directly. Names lack their `formwork-` prefix.
+const NEVER_USES: [(&str, &[&str]); 4] = [
+    ("deploy", &["forma-model", "formation"]),
+    ("server", BEHIND_CONTROL),
+    ("client", BEHIND_CONTROL),
+    ("cli", BEHIND_CONTROL),
 ];
 
-/// The crates of shared types, which need no entry as a dependency.
-const VOCABULARY: [&str; 4] = ["core-model", "model", "secret", "rules"];
+/// The crates that plan, which the layers above reach only through `control`.
+const BEHIND_CONTROL: &[&str] = &["planner", "deploy", "commands"];
 
-/// Crates, and what must not be among their dependencies at any depth. A name that ends in `-` is a prefix.
-const NEVER_REACHES: [(&str, &[&str]); 2] = [("control", &["pkl-", "store"]), ("server", &["pkl-", "store"])];
+/// Crates, and those that they may not depend on at any depth. A name that ends in `-` is a prefix.
+const NEVER_REACHES: [(&str, &[&str]); 5] = [
+    ("engine-core", &["plugin", "store-core"]),
+    ("engine", &["forma-model", "formation"]),
+    ("control", &["pkl-", "store"]),
+    ("server", &["pkl-", "store"]),
+    ("mcp", &["pkl-core", "control"]),
+];
 
 /// Folders whose crates are not part of the product. They may depend on anything, and the product not on them.
 const NOT_PRODUCT: [&str; 3] = ["testing", "examples", "xtask"];
 
-/// One line for each dependency that the table does not allow, and for each entry that no longer applies.
+/// One line for each dependency that breaks a rule.
 pub(super) fn problems(members: &[Member]) -> Vec<String> {
-    let mut problems = against(ALLOWED, members);
-    problems.extend(product_in_xtask(members));
-    for (name, forbidden) in NEVER_REACHES {
-        for reached in reachable(ALLOWED, name) {
-            if forbidden
-                .iter()
-                .any(|pattern| reached == *pattern || pattern.ends_with('-') && reached.starts_with(pattern))
-            {
+    [against_layers(members), forbidden_pairs(members), product_in_xtask(members)].concat()
+}
+
+/// Compares the layer of each of the product's crates with those of its dependencies.
+fn against_layers(members: &[Member]) -> Vec<String> {
+    let mut problems = Vec::new();
+    for member in members.iter().filter(|member| is_product(member)) {
+        let name = short(member);
+        let Some(own) = layer(member) else {
+            problems.push(format!("`{name}` is in no layer: move it to a folder that {} lists", file!()));
+            continue;
+        };
+        for dependency in dependencies(member, members) {
+            let is_allowed = layer(dependency)
+                .is_some_and(|used| used <= own && !SKIPPED_LAYERS.contains(&(LAYERS[own], LAYERS[used])));
+            if !is_allowed {
+                problems.push(format!("`{name}` may not use the layer of `{}`: see {}", short(dependency), file!()));
+            }
+        }
+    }
+    problems
+}
+
+/// One line for each dependency that [`NEVER_USES`] or [`NEVER_REACHES`] forbids.
+fn forbidden_pairs(members: &[Member]) -> Vec<String> {
+    let mut problems = Vec::new();
+    for member in members {
+        let name = short(member);
+        for used in dependencies(member, members).map(short) {
+            if is_forbidden(&NEVER_USES, name, used) {
+                problems.push(format!("`{name}` must not depend on `{used}`"));
+            }
+        }
+        for reached in reachable(member, members) {
+            if is_forbidden(&NEVER_REACHES, name, reached) {
                 problems.push(format!("`{name}` must not depend on `{reached}`, even indirectly"));
             }
         }
@@ -110,74 +77,46 @@ pub(super) fn problems(members: &[Member]) -> Vec<String> {
     problems
 }
 
+fn is_forbidden(list: &[(&str, &[&str])], name: &str, used: &str) -> bool {
+    let mut patterns = list.iter().filter(|(listed, _)| *listed == name).flat_map(|(_, patterns)| *patterns);
+    patterns.any(|pattern| used == *pattern || pattern.ends_with('-') && used.starts_with(pattern))
+}
+
 /// One line for each crate of the product that `xtask` depends on, since every task would wait for its build.
 fn product_in_xtask(members: &[Member]) -> Vec<String> {
-    let mut reached = BTreeSet::new();
-    let mut waiting = vec!["xtask"];
-    while let Some(name) = waiting.pop() {
-        if let Some(member) = members.iter().find(|member| member.name == name)
-            && reached.insert(name)
-        {
-            let built =
-                member.dependencies.iter().filter(|dependency| dependency.kind.as_deref() != Some("dev"));
-            waiting.extend(built.map(|dependency| dependency.name.as_str()));
-        }
-    }
-    // The corpus is in the table only because of its folder.
+    let Some(xtask) = members.iter().find(|member| member.name == "xtask") else { return Vec::new() };
+    let reached = reachable(xtask, members);
+    // The corpus is in a layer only because of its folder.
     let product = members.iter().filter(|member| is_product(member) && member.name != "pkl-corpus");
     product
-        .filter(|member| reached.contains(member.name()))
+        .filter(|member| reached.contains(short(member)))
         .map(|member| format!("`xtask` must not depend on `{}`: use it in xtask/generate", member.name))
         .collect()
 }
 
-/// Compares each product crate's dependencies with its entry in the table.
-fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
-    let mut problems = Vec::new();
-    for member in members.iter().filter(|member| is_product(member)) {
-        let name = short(&member.name);
-        let Some(position) = table.iter().position(|(listed, _)| *listed == name) else {
-            problems.push(format!("`{name}` is not in the table: add it to {}", file!()));
-            continue;
-        };
-        let allowed: BTreeSet<&str> = table[position].1.split_whitespace().collect();
-        let in_pkl = folder(member) == Some("pkl");
-        // The workspace crates that it depends on and that need an entry.
-        let used: BTreeSet<&str> = (member.dependencies.iter())
-            .filter(|dependency| dependency.path.is_some() && dependency.kind.as_deref() != Some("dev"))
-            .map(|dependency| short(&dependency.name))
-            .filter(|dependency| in_pkl || !VOCABULARY.contains(dependency))
-            .collect();
-        for dependency in used.difference(&allowed) {
-            problems.push(format!("`{name}` may not depend on `{dependency}`: see {}", file!()));
-        }
-        for dependency in allowed.difference(&used) {
-            problems
-                .push(format!("`{name}` no longer depends on `{dependency}`: remove it from {}", file!()));
-        }
-        // The table itself must be ordered, which rules out cycles, and keep the Pkl crates independent.
-        for dependency in allowed {
-            if !table[position + 1..].iter().any(|(listed, _)| *listed == dependency) {
-                problems.push(format!("`{name}` names `{dependency}`, which is not below it in {}", file!()));
-            }
-            if in_pkl && !dependency.starts_with("pkl-") {
-                problems.push(format!("`{name}` may depend only on crates in pkl/, not on `{dependency}`"));
-            }
-        }
-    }
-    problems
+/// The members that a member's build needs directly.
+fn dependencies<'m>(member: &'m Member, members: &'m [Member]) -> impl Iterator<Item = &'m Member> {
+    (member.dependencies.iter())
+        .filter(|dependency| dependency.path.is_some() && dependency.kind.as_deref() != Some("dev"))
+        .filter_map(|dependency| members.iter().find(|other| other.name == dependency.name))
 }
 
-/// The crates that `from` may depend on, directly or indirectly.
-fn reachable<'t>(table: &[(&'t str, &'t str)], from: &str) -> BTreeSet<&'t str> {
+/// The names of the members that a member depends on, directly or indirectly.
+fn reachable<'m>(member: &'m Member, members: &'m [Member]) -> BTreeSet<&'m str> {
     let mut reached = BTreeSet::new();
-    // Dependencies come later in the table, so one pass finds them all.
-    for (name, dependencies) in table {
-        if *name == from || reached.contains(name) {
-            reached.extend(dependencies.split_whitespace());
+    let mut waiting: Vec<&Member> = dependencies(member, members).collect();
+    while let Some(next) = waiting.pop() {
+        if reached.insert(short(next)) {
+            waiting.extend(dependencies(next, members));
         }
     }
     reached
+}
+
+/// The position of a member's layer in [`LAYERS`]. The binary is a client, although its folder is beside the SDK's.
+fn layer(member: &Member) -> Option<usize> {
+    let folder = if short(member) == "cli" { "clients" } else { folder(member)? };
+    LAYERS.iter().position(|layer| *layer == folder)
 }
 
 fn is_product(member: &Member) -> bool {
@@ -190,8 +129,9 @@ fn folder(member: &Member) -> Option<&str> {
     member.directory().parent()?.file_name()?.to_str()
 }
 
-/// A package's name in the table.
-fn short(name: &str) -> &str {
+/// A member's name without its prefix.
+fn short(member: &Member) -> &str {
+    let name = member.name();
     if name == "formwork" { "cli" } else { name.strip_prefix("formwork-").unwrap_or(name) }
 }
 
@@ -200,9 +140,11 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn member(directory: &str, name: &str, dependencies: &[&str]) -> Member {
+    /// A member that is named after its directory.
+    fn member(directory: &str, dependencies: &[&str]) -> Member {
         let dependencies: Vec<_> =
             dependencies.iter().map(|name| json!({ "name": name, "features": [], "path": "" })).collect();
+        let name = directory.rsplit('/').next();
         let manifest = format!("/r/{directory}/Cargo.toml");
         serde_json::from_value(
             json!({ "name": name, "manifest_path": manifest, "dependencies": dependencies }),
@@ -210,55 +152,44 @@ mod tests {
         .unwrap()
     }
 
-    const TABLE: &[(&str, &str)] = &[("engine", "planner"), ("planner", ""), ("pkl-core", "")];
+    /// The problems of a small workspace with one more member.
+    fn problems_with(directory: &str, dependencies: &[&str]) -> Vec<String> {
+        problems(&[
+            member("crates/model", &[]),
+            member("pkl/pkl-core", &[]),
+            member("crates/languages/forma", &["pkl-core"]),
+            member("crates/engine/planner", &["model"]),
+            member("testing/sim", &["planner"]),
+            member(directory, dependencies),
+        ])
+    }
 
     #[test]
-    fn listed_dependencies_and_the_vocabulary_pass() {
-        let members = [
-            member("crates/engine/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
-            member("testing/sim", "formwork-sim", &["formwork-engine"]),
-        ];
-        assert_eq!(against(TABLE, &members), [""; 0]);
+    fn a_crate_may_use_its_own_layer_and_lower_ones() {
+        assert_eq!(problems_with("crates/engine/engine", &["planner", "model"]), [""; 0]);
+        assert_eq!(problems_with("crates/cli", &["forma"]), [""; 0]);
     }
 
     #[test]
     fn each_kind_of_mistake_is_reported() {
-        for (member, expected) in [
-            (
-                member("crates/engine/planner", "formwork-planner", &["formwork-sim"]),
-                "`planner` may not depend on `sim`",
-            ),
-            (member("crates/engine/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
-            (member("pkl/core", "pkl-core", &["formwork-model"]), "`pkl-core` may not depend on `model`"),
-            (member("crates/new", "formwork-new", &[]), "`new` is not in the table"),
+        for (directory, dependency, expected) in [
+            ("crates/base/http", "planner", "`http` may not use the layer of `planner`"),
+            ("crates/engine/engine", "sim", "`engine` may not use the layer of `sim`"),
+            ("pkl/pkl-data", "model", "`pkl-data` may not use the layer of `model`"),
+            ("plugins/local", "planner", "`local` may not use the layer of `planner`"),
+            ("crates/misc/new", "model", "`new` is in no layer"),
+            ("crates/cli", "planner", "`cli` must not depend on `planner`"),
+            ("crates/control/control", "forma", "`control` must not depend on `pkl-core`, even indirectly"),
         ] {
-            let found = against(TABLE, &[member]);
+            let found = problems_with(directory, &[dependency]);
             assert!(found.len() == 1 && found[0].starts_with(expected), "{found:?}");
         }
     }
 
     #[test]
-    fn a_dependency_must_be_further_down() {
-        let members = [member("crates/engine/planner", "formwork-planner", &["formwork-engine"])];
-        let found = against(&[("engine", ""), ("planner", "engine")], &members);
-        assert!(found[0].contains("not below it"), "{found:?}");
-    }
-
-    #[test]
     fn xtask_may_not_reach_the_product_through_a_test_crate() {
-        let members = [
-            member("crates/engine/engine", "formwork-engine", &[]),
-            member("crates/engine/planner", "formwork-planner", &[]),
-            member("testing/sim", "formwork-sim", &["formwork-engine"]),
-            member("xtask", "xtask", &["formwork-sim"]),
-        ];
-        let expected = "`xtask` must not depend on `formwork-engine`: use it in xtask/generate";
-        assert_eq!(product_in_xtask(&members), [expected]);
-    }
-
-    #[test]
-    fn dependencies_are_followed_to_any_depth() {
-        let table = [("a", "b"), ("other", "d"), ("b", "c"), ("c", ""), ("d", "")];
-        assert_eq!(reachable(&table, "a"), BTreeSet::from(["b", "c"]));
+        let expected = ["model", "planner"]
+            .map(|name| format!("`xtask` must not depend on `{name}`: use it in xtask/generate"));
+        assert_eq!(problems_with("xtask", &["sim"]), expected);
     }
 }

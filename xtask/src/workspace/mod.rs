@@ -83,7 +83,7 @@ pub(crate) fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, 
         .map_err(|error| TaskError::Failed { command: "cargo metadata".into(), stderr: error.to_string() })
 }
 
-/// Checks the dependency table, the imports between modules, the features of each member,
+/// Checks the layers of the crates, the imports between modules, the features of each member,
 /// the profiles, and the minimum Rust version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
