@@ -1,4 +1,4 @@
-//! Checks that the modules in some folders do not import each other in a cycle.
+//! Checks that the modules in some folders do not import each other in a cycle, and that no verb imports another.
 //!
 //! It reads the paths that start with `crate::` or `super::`. The folder's own `mod.rs`, `main.rs` or `lib.rs` uses all
 //! of its modules, so they may not import an item from it either.
@@ -7,8 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
+const COMMANDS: &str = "crates/control/commands/src";
+
+/// The modules of [`COMMANDS`] that may not import each other.
+const VERBS: [&str; 7] = ["apply", "destroy", "export", "rotate", "state", "template", "undo"];
+
 /// The source directory of a crate, and the path of the module whose children are checked.
-const CHECKED: [(&str, &[&str]); 5] = [
+const CHECKED: [(&str, &[&str]); 7] = [
+    (COMMANDS, &[]),
+    ("crates/control/deploy/src", &[]),
     ("crates/hosts/platform/src", &[]),
     ("crates/cli/src", &[]),
     ("crates/cli/src", &["commands"]),
@@ -26,11 +33,12 @@ struct Source {
 /// The modules that each module uses.
 type Graph<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// One line for each import that closes a cycle.
+/// One line for each import that closes a cycle, or leads from one verb to another.
 pub(super) fn problems(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for (directory, parent) in CHECKED {
         let found = match sources(&root.join(directory), &[]) {
+            Ok(sources) if directory == COMMANDS => [cycles(&sources, parent), between_verbs(&sources)].concat(),
             Ok(sources) => cycles(&sources, parent),
             Err(error) => vec![format!("cannot read the sources: {error}")],
         };
@@ -56,7 +64,8 @@ fn sources(directory: &Path, parent: &[String]) -> io::Result<Vec<Source>> {
     Ok(found)
 }
 
-fn cycles(sources: &[Source], parent: &[&str]) -> Vec<String> {
+/// The imports between the children of a module.
+fn graph<'a>(sources: &'a [Source], parent: &[&'a str]) -> Graph<'a> {
     let mut graph = Graph::new();
     for source in sources {
         let module: Vec<&str> = source.module.iter().map(String::as_str).collect();
@@ -65,6 +74,21 @@ fn cycles(sources: &[Source], parent: &[&str]) -> Vec<String> {
         let used = paths.iter().filter_map(|path| path.strip_prefix(parent)?.first().copied());
         graph.entry(child).or_default().extend(used.filter(|used| *used != child));
     }
+    graph
+}
+
+fn between_verbs(sources: &[Source]) -> Vec<String> {
+    let mut found = Vec::new();
+    for (verb, used) in graph(sources, &[]).iter().filter(|(module, _)| VERBS.contains(module)) {
+        for other in used.iter().filter(|module| VERBS.contains(module)) {
+            found.push(format!("the verb `{verb}` uses the verb `{other}`: move the shared part to a lower module"));
+        }
+    }
+    found
+}
+
+fn cycles(sources: &[Source], parent: &[&str]) -> Vec<String> {
+    let graph = graph(sources, parent);
     let mut found = Vec::new();
     for (module, used) in graph.iter().flat_map(|(module, all)| all.iter().map(move |used| (module, used))) {
         if !graph.contains_key(used) {
@@ -147,6 +171,16 @@ mod tests {
                     mod tests { use crate::test; }";
         let paths: Vec<String> = imports(&["x", "y"], text).iter().map(|path| path.join("::")).collect();
         assert_eq!(paths, ["a", "b", "b::C", "e::f"]);
+    }
+
+    #[test]
+    fn a_verb_may_not_import_another() {
+        let sources = [
+            source("destroy/objects", "use crate::apply::ApplyForma; use crate::planning::load; use super::Set;"),
+            source("plan_file", "use crate::apply::ApplyForma;"),
+        ];
+        let expected = "the verb `destroy` uses the verb `apply`: move the shared part to a lower module";
+        assert_eq!(between_verbs(&sources), [expected]);
     }
 
     #[test]

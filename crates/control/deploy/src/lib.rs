@@ -1,5 +1,5 @@
 //! The deploy pipeline. A front end lowers its language to a `Desired`, and then uses the stages that are declared
-//! below. Each has a numbered folder, whose `mod.rs` has its struct. [`pipeline`] builds them.
+//! below, in their order. Each has a folder, whose `mod.rs` has its struct. [`pipeline`] builds them.
 //!
 //! **Architecture invariant:** a stage uses only [`shared`], the earlier stages and the data that they hand on.
 //!

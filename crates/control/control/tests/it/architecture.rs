@@ -10,7 +10,7 @@ const MAX_IMPL_FILES: usize = 12;
 
 /// A source file without its comments.
 struct Source {
-    /// Its path below `crates/core/`.
+    /// Its path below `crates/control/`.
     path: String,
     text: String,
 }
@@ -26,7 +26,7 @@ impl Source {
     /// The path of its module in its crate.
     fn module(&self) -> Vec<&str> {
         let parts = self.path.trim_end_matches(".rs").trim_end_matches("/mod").split('/');
-        parts.skip(2).map(without_number).collect()
+        parts.skip(2).collect()
     }
 
     /// The paths that it names in its own crate, from the crate's root. Its unit tests do not count.
@@ -62,11 +62,6 @@ impl Source {
         let mut rests = ["struct ", "enum "].into_iter().flat_map(|keyword| self.text.split(keyword).skip(1));
         rests.any(|rest| words(rest).next() == Some(name))
     }
-}
-
-/// The module of a stage's folder: `observe` for `observe`.
-fn without_number(folder: &str) -> &str {
-    folder.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '_')
 }
 
 /// The type that the header of an `impl` block is for: its last word outside angle brackets.
@@ -119,11 +114,16 @@ fn files_with(folder: &str, text: &str) -> Vec<String> {
     sources.into_iter().filter(|source| source.text.contains(text)).map(|source| source.path).collect()
 }
 
+/// The check of modules rejects an import between verbs, and a cycle. This one rejects the other upward imports.
 #[test]
-fn the_front_ends_do_not_use_each_other() {
-    assert_eq!(files_with("commands/src/formae/", "crate::formation::"), [""; 0]);
-    assert_eq!(files_with("commands/src/template/", "crate::forma::"), [""; 0]);
-    assert_eq!(files_with("commands/src/operations/", "crate::forma"), [""; 0]);
+fn records_and_planning_use_only_lower_levels() {
+    let levels = ["records", "planning"];
+    for source in &sources_of("commands") {
+        let Some(position) = levels.iter().position(|level| *level == source.module()[0]) else { continue };
+        for path in source.used_paths() {
+            assert!(levels[..=position].contains(&path[0]), "{} uses `{}`", source.path, path.join("::"));
+        }
+    }
 }
 
 #[test]
@@ -169,11 +169,10 @@ fn exported_functions_return_boxed_futures() {
 #[test]
 fn a_stage_uses_only_earlier_stages() {
     let sources = sources_of("deploy");
-    let folders: BTreeSet<&str> =
-        sources.iter().filter_map(|source| source.folders().first().copied()).collect();
-    let stages = folders.into_iter().filter(|folder| without_number(folder) != *folder);
+    let lib = sources.iter().find(|source| source.path == "deploy/src/lib.rs").expect("lib.rs");
+    let declared = lib.text.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'));
     let mut order = vec!["shared"];
-    order.extend(stages.map(without_number));
+    order.extend(declared.filter(|module| !["shared", "pipeline"].contains(module)));
     order.extend(["pipeline", "lib"]);
 
     for source in &sources {
@@ -188,10 +187,10 @@ fn a_stage_uses_only_earlier_stages() {
 }
 
 #[test]
-fn the_folders_of_deploy_form_no_circle() {
+fn the_folders_inside_a_stage_form_no_circle() {
     let sources = sources_of("deploy");
     let folders: BTreeSet<Vec<&str>> =
-        sources.iter().map(|source| source.folders().into_iter().map(without_number).collect()).collect();
+        sources.iter().map(Source::folders).collect();
     let mut imports = BTreeSet::new();
     for source in &sources {
         let module = source.module();
@@ -229,11 +228,11 @@ fn a_type_of_deploy_is_implemented_in_its_own_folder() {
 
 #[test]
 fn no_type_of_the_core_is_implemented_in_too_many_files() {
-    let core = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let others = ["planner", "engine-core", "engine", "store-core", "store"].map(|name| format!("../engine/{name}"));
+    let crates = CRATES.into_iter().chain(others.iter().map(String::as_str)).chain(["../base/core-model"]);
     let mut files: BTreeMap<String, usize> = BTreeMap::new();
-    for entry in core.read_dir().expect("a folder") {
-        let crate_name = entry.expect("an entry").file_name().into_string().expect("a plain name");
-        for source in sources_of(&crate_name) {
+    for crate_name in crates {
+        for source in sources_of(crate_name) {
             for name in source.implemented_types() {
                 *files.entry(format!("{crate_name}::{name}")).or_default() += 1;
             }
