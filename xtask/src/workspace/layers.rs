@@ -51,7 +51,11 @@ fn against_layers(members: &[Member]) -> Vec<String> {
             let is_allowed = layer(dependency)
                 .is_some_and(|used| used <= own && !SKIPPED_LAYERS.contains(&(LAYERS[own], LAYERS[used])));
             if !is_allowed {
-                problems.push(format!("`{name}` may not use the layer of `{}`: see {}", short(dependency), file!()));
+                problems.push(format!(
+                    "`{name}` may not use the layer of `{}`: see {}",
+                    short(dependency),
+                    file!()
+                ));
             }
         }
     }
@@ -98,7 +102,7 @@ fn product_in_xtask(members: &[Member]) -> Vec<String> {
 fn dependencies<'m>(member: &'m Member, members: &'m [Member]) -> impl Iterator<Item = &'m Member> {
     (member.dependencies.iter())
         .filter(|dependency| dependency.path.is_some() && dependency.kind.as_deref() != Some("dev"))
-        .filter_map(|dependency| members.iter().find(|other| other.name == dependency.name))
+        .filter_map(move |dependency| members.iter().find(|other| other.name == dependency.name))
 }
 
 /// The names of the members that a member depends on, directly or indirectly.

@@ -38,7 +38,9 @@ pub(super) fn problems(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for (directory, parent) in CHECKED {
         let found = match sources(&root.join(directory), &[]) {
-            Ok(sources) if directory == COMMANDS => [cycles(&sources, parent), between_verbs(&sources)].concat(),
+            Ok(sources) if directory == COMMANDS => {
+                [cycles(&sources, parent), between_verbs(&sources)].concat()
+            }
             Ok(sources) => cycles(&sources, parent),
             Err(error) => vec![format!("cannot read the sources: {error}")],
         };
@@ -81,7 +83,9 @@ fn between_verbs(sources: &[Source]) -> Vec<String> {
     let mut found = Vec::new();
     for (verb, used) in graph(sources, &[]).iter().filter(|(module, _)| VERBS.contains(module)) {
         for other in used.iter().filter(|module| VERBS.contains(module)) {
-            found.push(format!("the verb `{verb}` uses the verb `{other}`: move the shared part to a lower module"));
+            found.push(format!(
+                "the verb `{verb}` uses the verb `{other}`: move the shared part to a lower module"
+            ));
         }
     }
     found
@@ -176,7 +180,10 @@ mod tests {
     #[test]
     fn a_verb_may_not_import_another() {
         let sources = [
-            source("destroy/objects", "use crate::apply::ApplyForma; use crate::planning::load; use super::Set;"),
+            source(
+                "destroy/objects",
+                "use crate::apply::ApplyForma; use crate::planning::load; use super::Set;",
+            ),
             source("plan_file", "use crate::apply::ApplyForma;"),
         ];
         let expected = "the verb `destroy` uses the verb `apply`: move the shared part to a lower module";

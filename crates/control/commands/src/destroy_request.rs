@@ -1,18 +1,21 @@
-//! `destroy --only CALL/ADDRESS`: deletes some objects of a call.
+//! Hands a request to destroy to the verb that plans it.
 //!
-//! The call stays, so this is planned as an apply of it, in which its plugin is asked for those deletes and nothing else.
+//! Whole resources are for `destroy/`. With `--only CALL/ADDRESS` the call stays, so that is planned as an apply of it, in
+//! which its plugin is asked for those deletes and nothing else.
 
-use super::{DestroySet, listing_dependents};
 use crate::apply::ApplyForma;
+use crate::destroy::{DestroyForma, check_no_dependents};
 use crate::formae::Formae;
 use crate::planning::only::OnlySelection;
 use crate::records::stacks::stack_rows;
 use crate::start::{AppliedForma, show_or_start};
-use formwork_core_model::{Action, Mode, OnFailure, OperationKind, ProjectId, Row, StackId, Step, TypeName};
+use formwork_access::stacks::DESTROY;
+use formwork_core_model::{Action, Mode, OnFailure, OperationKind, ProjectId, StackId, Step, TypeName};
 use formwork_deploy::assess::AssessedPlan;
-use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::authorise::Purpose;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
+use formwork_deploy::start::retry_if_outdated;
 use formwork_forma_model::{Forma, Resource, Selection, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -20,9 +23,45 @@ use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 impl Formae {
+    /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
+    /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
+    /// destroyed target count as its dependents.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub fn destroy<'a>(
+        &'a self,
+        principal: &'a Principal,
+        request: &'a DestroyForma,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || {
+            self.destroy_once(principal, request, intent)
+        }))
+    }
+
+    /// Plans a destroy, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub fn destroy_once<'a>(
+        &'a self,
+        principal: &'a Principal,
+        request: &'a DestroyForma,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project =
+                self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
+            if let Some(forma) = request.what.forma()
+                && !OnlySelection::of(forma)?.objects.is_empty()
+            {
+                return self.destroy_objects(principal, &project, forma, &request.options, intent).await;
+            }
+            Box::pin(self.destroy_resources(principal, &project, request, intent)).await
+        })
+    }
+
     /// Plans the deletion of the objects that a forma's `only` names, and shows or starts it. That runs and records the call's
     /// present declaration, so it needs the permission to apply.
-    pub(super) fn destroy_objects<'a>(
+    fn destroy_objects<'a>(
         &'a self,
         principal: &'a Principal,
         project: &'a ProjectId,
@@ -63,29 +102,6 @@ fn only_call(forma: &Forma) -> Result<&Resource, ControlError> {
             "`destroy --only` takes either resources or the objects of one call. Run it once for each.",
         )),
     }
-}
-
-/// Rejects the destroy if other resources depend on the call, since any object may feed its outputs. `all` has the rows by
-/// stack label.
-fn check_no_dependents(
-    clearance: &Clearance,
-    call: &Resource,
-    all: &[(String, Vec<Row>)],
-) -> Result<(), ControlError> {
-    let is_call = |stack: &str, row: &Row| {
-        stack == &*call.stack && row.type_name == call.type_name && row.label == call.label
-    };
-    let dependents = DestroySet::selecting(all, is_call).dependents;
-    if dependents.is_empty() {
-        return Ok(());
-    }
-    let message = format!(
-        "{} resource(s) depend on `{}`; nothing was destroyed. Destroy them first, or remove the objects from the code and \
-         apply it.",
-        dependents.len(),
-        call.label
-    );
-    Err(listing_dependents(clearance, message, dependents))
 }
 
 /// Rejects a plan that would also change another resource or a target, or rename the call.

@@ -8,33 +8,52 @@
 //! - A *stack* is a set of resources that is applied and locked together.
 //! - A *sealed* value is stored encrypted.
 
-use crate::apply::phases::ApplyPlanner;
 use crate::planning::FormaPlanner;
 use crate::planning::generators::RotationFinder;
 use crate::planning::lookups::SavedLookups;
-use crate::undo::restore;
+use crate::start::AppliedForma;
+use async_trait::async_trait;
 use formwork_access::Authoriser;
+use formwork_deploy::authorise::Clearance;
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::request::options::RequestOptions;
+use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::Store;
 use std::sync::Arc;
+
+/// The work of `--on-failure restore` around the start of an apply. Any other plan stays as it is.
+#[async_trait]
+pub trait RestoreOnFailure: Send + Sync {
+    /// Adds the warnings of what cannot be undone and, for a run, the encrypted facts that the apply will overwrite.
+    async fn arm(
+        &self,
+        clearance: &Clearance,
+        prepared: &mut PreparedPlan,
+        options: &RequestOptions,
+        intent: Intent,
+    ) -> Result<(), ControlError>;
+
+    /// Watches an apply that has just started, to restore it if it fails.
+    fn attend_started(self: Arc<Self>, applied: &AppliedForma);
+}
 
 /// Checks, plans, applies and destroys formae.
 pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
-    pub(crate) applies: ApplyPlanner,
     pub(crate) rotations: RotationFinder,
     pub(crate) saved_lookups: SavedLookups,
     pub(crate) planner: Arc<FormaPlanner>,
-    pub restorer: Arc<restore::Restorer>,
+    pub(crate) restorer: Arc<dyn RestoreOnFailure>,
     pub(crate) pipeline: Arc<Pipeline>,
 }
 
 impl Formae {
     pub fn new(
         services: &Arc<Services>,
-        store: &Arc<dyn Store>,
+        restorer: Arc<dyn RestoreOnFailure>,
         authoriser: &Arc<Authoriser>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
@@ -42,10 +61,9 @@ impl Formae {
         Self {
             services: services.clone(),
             authoriser: authoriser.clone(),
-            applies: ApplyPlanner::new(services, planner, pipeline),
             rotations: RotationFinder::new(services, planner),
             saved_lookups: SavedLookups::new(services, planner, pipeline),
-            restorer: Arc::new(restore::Restorer::new(services, store, planner, pipeline)),
+            restorer,
             planner: planner.clone(),
             pipeline: pipeline.clone(),
         }

@@ -4,9 +4,9 @@
 //! 2. `planning/` turns a desired state into a plan that the guards can assess. It knows no verb.
 //! 3. `records/` reads and writes the records of stacks and formations. It never plans.
 //!
-//! The verbs of formae are methods of the types in `formae.rs`, and end in `start.rs`. `plan_file.rs` saves the plan of an
-//! apply or a destroy, and `operations/` follows and cancels runs. `conventions.rs` tells the pipeline how the stacks of
-//! formae differ from formations.
+//! The verbs of formae are methods of the types in `formae.rs`, and end in `start.rs`. Two files use both `apply/` and
+//! `destroy/`: `plan_file.rs` and `destroy_request.rs`. `operations/` follows and cancels runs, and `conventions.rs` tells the
+//! pipeline how the stacks of formae differ from formations.
 //!
 //! The terms that all use cases share are defined in [`formwork_services`].
 
@@ -15,6 +15,7 @@
 pub mod apply;
 pub mod conventions;
 pub mod destroy;
+mod destroy_request;
 mod export;
 pub mod formae;
 pub mod operations;

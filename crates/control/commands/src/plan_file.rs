@@ -352,11 +352,11 @@ impl Formae {
             let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.
-            Box::pin(self.restorer.arm(clearance, &mut prepared, &options, intent)).await?;
+            self.restorer.arm(clearance, &mut prepared, &options, intent).await?;
             let request = AssessRequest { clearance, options: &options, intent };
             let assessed = assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
-            self.restorer.attend_started(&applied);
+            self.restorer.clone().attend_started(&applied);
             applied.planned.lookups = public.lookups;
             applied.planned.composition = public.composition;
             Ok(applied)

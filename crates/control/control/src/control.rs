@@ -28,6 +28,7 @@ use formwork_commands::formae::{Formae, State};
 use formwork_commands::operations::Operations;
 use formwork_commands::planning::FormaPlanner;
 use formwork_commands::template::{FormationViews, Formations, Templates};
+use formwork_commands::undo::restore::Restorer;
 use formwork_core_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_deploy::authorise::host::HostGuard;
 use formwork_deploy::pipeline::Pipeline;
@@ -231,8 +232,9 @@ impl Control {
         let formations =
             Arc::new(Formations::new(services, store, platform, &authoriser, &templates, pipeline));
         let planner = Arc::new(FormaPlanner::new(services, pipeline));
-        let formae = Arc::new(Formae::new(services, store, &authoriser, &planner, pipeline));
-        let instance = Arc::new(Instance::new(services, store, &formae.restorer));
+        let restorer = Arc::new(Restorer::new(services, store, &planner, pipeline));
+        let formae = Arc::new(Formae::new(services, restorer.clone(), &authoriser, &planner, pipeline));
+        let instance = Arc::new(Instance::new(services, store, &restorer));
         let health = Arc::new(HealthMonitor::new(services, store, pipeline));
         let redeclarer = Arc::new(Redeclarer::new(&planner, pipeline));
         let resources = Arc::new(Resources::new(services, store, platform, &authoriser, pipeline));

@@ -17,7 +17,7 @@ mod patch;
 mod patch_marks;
 mod patch_references;
 mod pending_rotations;
-pub(crate) mod phases;
+mod phases;
 mod plan;
 mod safeguards;
 pub(crate) mod snapshot;
@@ -99,7 +99,7 @@ impl Formae {
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         // Watch the operation, in order to restore the previous state if it fails and the request asks for
         // that.
-        self.restorer.attend_started(&applied);
+        self.restorer.clone().attend_started(&applied);
         applied.planned.lookups.clone_from(&request.forma.lookups);
         applied.planned.composition = request.forma.composition();
         Ok(applied)

@@ -5,6 +5,7 @@ use super::emptying::{add_emptied, emptied_stacks, left_by_apply};
 use super::patch::PatchCompleter;
 use super::stack_alias::{self, StackRename, add_renames, follow_renames, stack_renames};
 use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
+use crate::formae::Formae;
 use crate::planning::api_versions::check_api_versions;
 use crate::planning::checks::CommandChecks;
 use crate::planning::common::admit_declarations;
@@ -115,11 +116,8 @@ pub(crate) struct ApplyPlanner {
 }
 
 impl ApplyPlanner {
-    pub(crate) fn new(
-        services: &Arc<Services>,
-        planner: &Arc<FormaPlanner>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
+    pub(super) fn new(formae: &Formae) -> Self {
+        let Formae { services, planner, pipeline, .. } = formae;
         Self {
             services: services.clone(),
             planner: planner.clone(),

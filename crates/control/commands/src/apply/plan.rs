@@ -1,6 +1,7 @@
 //! Plans a forma and assesses its plan, for a preview, a plan file, a review or a run.
 
 use super::ApplyForma;
+use super::phases::ApplyPlanner;
 use super::snapshot::plan_snapshot;
 use super::unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
 use crate::formae::Formae;
@@ -77,7 +78,7 @@ impl Formae {
             let clearance =
                 &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             check_project_exists(&self.services, &project).await?;
-            self.applies.planned_outputs(clearance, &project, request).await
+            ApplyPlanner::new(self).planned_outputs(clearance, &project, request).await
         })
     }
 
@@ -91,8 +92,8 @@ impl Formae {
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         check_project_exists(&self.services, project).await?;
-        let (mut prepared, mut checks) =
-            self.applies.prepare_with_rotations(clearance, project, request).await?;
+        let applies = ApplyPlanner::new(self);
+        let (mut prepared, mut checks) = applies.prepare_with_rotations(clearance, project, request).await?;
         prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
@@ -112,7 +113,7 @@ impl Formae {
             // The digests of files are no part of the plan's hash.
             let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
             Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
-            prepared.file_changes = self.applies.file_changes(project, request, &checks.warnings).await?;
+            prepared.file_changes = applies.file_changes(project, request, &checks.warnings).await?;
             Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared)).await?;
             if prepared.plan.is_no_op() {
                 prepared.confirms = super::confirmed_parts::of(request, &prepared.plan);
@@ -122,7 +123,7 @@ impl Formae {
             unchanged.add_to(&mut prepared, &mut checks, intent);
         }
         // If the request asks for a restore after a failure, prepare what that needs.
-        Box::pin(self.restorer.arm(clearance, &mut prepared, &request.options, intent)).await?;
+        self.restorer.arm(clearance, &mut prepared, &request.options, intent).await?;
         let request = AssessRequest { clearance, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
     }

@@ -4,6 +4,7 @@
 //! this plan changes, as if it declared no others. So an unchanged stack is not locked, gets no history entry, needs no
 //! approval and no right to apply, and outdates the plan only through the values that it uses.
 
+use super::phases::ApplyPlanner;
 use super::{ApplyForma, confirmed_parts};
 use crate::formae::Formae;
 use crate::planning::checks::CommandChecks;
@@ -114,7 +115,7 @@ async fn add_side_records(
     for step in plan.steps.iter_mut().filter(|step| step.action == Action::Read) {
         step.action = Action::NoOp;
     }
-    whole.file_changes = formae.applies.file_changes(&changed.project, request, warnings).await?;
+    whole.file_changes = ApplyPlanner::new(formae).file_changes(&changed.project, request, warnings).await?;
     Box::pin(catch_up(&formae.services, &request.forma, request.mode, whole)).await?;
     whole.file_changes.retain(|change| !changed.stacks.contains(&StackId::from(change.id.as_str())));
     // The change of one stack must not outdate the saved plans of all others.
@@ -147,8 +148,8 @@ async fn preview_whole(
     request: &ApplyForma,
 ) -> Result<(Preview, Vec<Diagnostic>), ControlError> {
     let clearance = &formae.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
-    let (mut prepared, mut checks) =
-        formae.applies.prepare_with_rotations(clearance, project, request).await?;
+    let applies = ApplyPlanner::new(formae);
+    let (mut prepared, mut checks) = applies.prepare_with_rotations(clearance, project, request).await?;
     prepared.declared_stacks = declared_stacks(&request.forma, &prepared.plan);
     let warnings = std::mem::take(&mut checks.warnings);
     // These are about the narrowed plan.

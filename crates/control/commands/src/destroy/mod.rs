@@ -1,8 +1,7 @@
 //! Destroying the resources of a forma, a query or a stack.
 //!
-//! The submodules hold saved destroys, the destroy of a call's objects, and the stacks that a forma declares without resources.
+//! `saved_destroy.rs` keeps a destroy for a plan file or a review.
 
-mod objects;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
@@ -23,7 +22,6 @@ use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
-use formwork_access::stacks::DESTROY;
 use formwork_core_model::{
     Diagnostic, ErrorCode, Expr, Json, Label, Mode, OnFailure, OperationKind, Path, ProjectId, Row, RowId,
     SecretSlots, StackId, TARGET_STACK, TypeName, is_target_stack,
@@ -36,15 +34,13 @@ use formwork_deploy::locate::places::Places;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_deploy::start::retry_if_outdated;
-use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_forma_model::{DesireRequest, Forma, Resource, desired, stack_id};
 use formwork_identity::{EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -185,7 +181,7 @@ impl DestroySelector {
         }
     }
 
-    fn forma(&self) -> Option<&Forma> {
+    pub(crate) fn forma(&self) -> Option<&Forma> {
         if let Self::Declared(forma) = self { Some(&**forma) } else { None }
     }
 
@@ -289,6 +285,29 @@ fn listing_dependents(clearance: &Clearance, message: String, mut dependents: Ve
         .with_meta(serde_json::json!({ "dependents": dependents }))
 }
 
+/// Rejects the destroy if other resources depend on the call, since any object may feed its outputs. `all` has the rows by
+/// stack label.
+pub(crate) fn check_no_dependents(
+    clearance: &Clearance,
+    call: &Resource,
+    all: &[(String, Vec<Row>)],
+) -> Result<(), ControlError> {
+    let is_call = |stack: &str, row: &Row| {
+        stack == &*call.stack && row.type_name == call.type_name && row.label == call.label
+    };
+    let dependents = DestroySet::selecting(all, is_call).dependents;
+    if dependents.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "{} resource(s) depend on `{}`; nothing was destroyed. Destroy them first, or remove the objects from the code and \
+         apply it.",
+        dependents.len(),
+        call.label
+    );
+    Err(listing_dependents(clearance, message, dependents))
+}
+
 /// The warning of a simulation whose destroy would fail with [`still_referenced`].
 fn would_cascade(dependents: usize) -> Diagnostic {
     let message = format!(
@@ -354,150 +373,123 @@ impl FrontEndChecks for DestroyChecks<'_> {
 }
 
 impl Formae {
-    /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
-    /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
-    /// destroyed target count as its dependents.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub fn destroy<'a>(
-        &'a self,
-        principal: &'a Principal,
-        request: &'a DestroyForma,
-    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        let intent = Intent::of_simulation(request.simulate);
-        Box::pin(retry_if_outdated(request.options.plan_hash, move || {
-            self.destroy_once(principal, request, intent)
-        }))
-    }
-
-    /// Plans a destroy, and shows or starts it. `intent` takes the place of the request's `simulate`.
-    pub fn destroy_once<'a>(
-        &'a self,
-        principal: &'a Principal,
-        request: &'a DestroyForma,
+    /// Plans the deletion of whole resources, and shows or starts it.
+    pub(crate) async fn destroy_resources(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        request: &DestroyForma,
         intent: Intent,
-    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(async move {
-            let project =
-                self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
-            if let Some(forma) = request.what.forma()
-                && !OnlySelection::of(forma)?.objects.is_empty()
-            {
-                return self.destroy_objects(principal, &project, forma, &request.options, intent).await;
+    ) -> Result<AppliedForma, ControlError> {
+        let origin = &Origin::of(&request.options);
+        let loading = Stage::for_names("load", || request.what.named());
+        let mut all = stack_rows(&self.services, project).await?;
+        let stacks = all_stacks(&*self.services.reader, project).await?;
+        drop(loading);
+        crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
+        let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
+        if to_delete.is_empty() {
+            check_project_known(&*self.services.reader, principal, project).await?;
+        }
+        // A preview shows the dependents instead of failing on them.
+        let may_cascade = request.options.cascade || intent == Intent::Preview;
+        // Authorise every stack that is named or loses a row.
+        let going = if may_cascade { &to_delete } else { &selected };
+        let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
+        let mut named = request.what.named();
+        named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
+        let clearance = &self.clear_destroy(principal, project, request, named, intent).await?;
+        clearance.authorise(target_deletions(&all, going)).await?;
+        let mut warnings = self.check_origin(project, request, &all, &selected, &to_delete).await?;
+        if let DestroySelector::Declared(forma) = &request.what {
+            warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
+        }
+        if !dependents.is_empty() && !request.options.cascade {
+            if !may_cascade {
+                return Err(still_referenced(clearance, &request.what, dependents));
             }
-            let origin = &Origin::of(&request.options);
-            let loading = Stage::for_names("load", || request.what.named());
-            let mut all = stack_rows(&self.services, &project).await?;
-            let stacks = all_stacks(&*self.services.reader, &project).await?;
-            drop(loading);
-            crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
-            let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
-            if to_delete.is_empty() {
-                check_project_known(&*self.services.reader, principal, &project).await?;
+            warnings.push(would_cascade(dependents.len()));
+        }
+        if clearance.actor.as_str() == EXPIRER {
+            // Objects on a reaped target may still exist, so only a user may decide to forget them.
+            let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
+            let targets: Vec<_> = rows.filter_map(Row::target).collect();
+            reaped_targets(&self.services, project).await?.check_none_of(targets)?;
+        }
+        // The forma's named policies are deleted too, unless a remaining stack uses them.
+        let RecordChanges { writes: records, settings } = match request.what.whole_forma() {
+            Some(forma) => {
+                // A stack whose first apply has only just begun has no resources yet, and survives too.
+                let is_emptied = |rows: &[Row]| {
+                    let mut live = rows.iter().filter(|row| row.is_live()).peekable();
+                    live.peek().is_some() && live.all(|row| to_delete.contains(&row.id))
+                };
+                let remains =
+                    |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
+                policy_deletions(&self.services, project, forma, remains).await?
             }
-            // A preview shows the dependents instead of failing on them.
-            let may_cascade = request.options.cascade || intent == Intent::Preview;
-            // Authorise every stack that is named or loses a row.
-            let going = if may_cascade { &to_delete } else { &selected };
-            let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
-            let mut named = request.what.named();
-            named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-            let clearance = &self.clear_destroy(principal, &project, request, named, intent).await?;
-            clearance.authorise(target_deletions(&all, going)).await?;
-            let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
-            if let DestroySelector::Declared(forma) = &request.what {
-                warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
+            None => RecordChanges::default(),
+        };
+        cover_policies(&self.services, clearance, project, PolicyEdits::deleting(&settings)).await?;
+        // Plan the deletions, with the forma's credentials where the stored ones do not work.
+        let mut known_places = Places::default();
+        let credentials = match &request.what {
+            DestroySelector::Declared(forma) => {
+                self.credentials_of(clearance, project, forma, &all, &to_delete, &mut known_places).await?
             }
-            if !dependents.is_empty() && !request.options.cascade {
-                if !may_cascade {
-                    return Err(still_referenced(clearance, &request.what, dependents));
-                }
-                warnings.push(would_cascade(dependents.len()));
+            DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
+        };
+        if let Some(forma) = request.what.forma() {
+            let is_saved = matches!(intent, Intent::Save | Intent::Review)
+                || request.options.saved_at.is_some()
+                || request.options.review_id.is_some();
+            let declaring =
+                self.planner.destroy_roots_as_declared(clearance, project, forma, &all, &to_delete, is_saved);
+            warnings.extend(Box::pin(declaring).await?);
+        }
+        let mut prepared = PreparedPlan {
+            records,
+            known_places,
+            ..self.planner.plan_destroy(project, &all, &to_delete, &BTreeSet::new()).await?
+        };
+        prepared.secrets.extend(credentials);
+        let plan = Arc::make_mut(&mut prepared.plan);
+        order_as_applied(&self.services, request.what.forma(), plan, &mut prepared.handover).await?;
+        if prepared.plan.order.is_some() {
+            prepared.hash = prepared.plan.hash();
+        }
+        Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
+        if let Some(forma) = request.what.whole_forma() {
+            let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
+            warnings.extend(left_by_destroy(&self.services, clearance, run, &all, &prepared.plan).await?);
+        }
+        if let Some(forma) = request.what.forma() {
+            prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
+        }
+        // The deleted policies are part of the plan, and so of its hash.
+        if !settings.is_empty() {
+            crate::records::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
+            prepared.hash = prepared.plan.hash();
+        }
+        let mut marked = self.finish_undo(&mut prepared).await?;
+        for row in prepared.rows.iter().filter(|row| selected.contains(&row.id)) {
+            if marked.contains(&row.id) && request.what.names_label(row) {
+                marked.remove(&row.id);
             }
-            if clearance.actor.as_str() == EXPIRER {
-                // Objects on a reaped target may still exist, so only a user may decide to forget them.
-                let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
-                let targets: Vec<_> = rows.filter_map(Row::target).collect();
-                reaped_targets(&self.services, &project).await?.check_none_of(targets)?;
-            }
-            // The forma's named policies are deleted too, unless a remaining stack uses them.
-            let RecordChanges { writes: records, settings } = match request.what.whole_forma() {
-                Some(forma) => {
-                    // A stack whose first apply has only just begun has no resources yet, and survives too.
-                    let is_emptied = |rows: &[Row]| {
-                        let mut live = rows.iter().filter(|row| row.is_live()).peekable();
-                        live.peek().is_some() && live.all(|row| to_delete.contains(&row.id))
-                    };
-                    let remains =
-                        |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
-                    policy_deletions(&self.services, &project, forma, remains).await?
-                }
-                None => RecordChanges::default(),
-            };
-            cover_policies(&self.services, clearance, &project, PolicyEdits::deleting(&settings)).await?;
-            // Plan the deletions, with the forma's credentials where the stored ones do not work.
-            let mut known_places = Places::default();
-            let credentials = match &request.what {
-                DestroySelector::Declared(forma) => {
-                    self.credentials_of(clearance, &project, forma, &all, &to_delete, &mut known_places)
-                        .await?
-                }
-                DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
-            };
-            if let Some(forma) = request.what.forma() {
-                let is_saved = matches!(intent, Intent::Save | Intent::Review)
-                    || request.options.saved_at.is_some()
-                    || request.options.review_id.is_some();
-                let declaring = self
-                    .planner
-                    .destroy_roots_as_declared(clearance, &project, forma, &all, &to_delete, is_saved);
-                warnings.extend(Box::pin(declaring).await?);
-            }
-            let mut prepared = PreparedPlan {
-                records,
-                known_places,
-                ..self.planner.plan_destroy(&project, &all, &to_delete, &BTreeSet::new()).await?
-            };
-            prepared.secrets.extend(credentials);
-            let plan = Arc::make_mut(&mut prepared.plan);
-            order_as_applied(&self.services, request.what.forma(), plan, &mut prepared.handover).await?;
-            if prepared.plan.order.is_some() {
-                prepared.hash = prepared.plan.hash();
-            }
-            Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
-            if let Some(forma) = request.what.whole_forma() {
-                let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-                warnings.extend(left_by_destroy(&self.services, clearance, run, &all, &prepared.plan).await?);
-            }
-            if let Some(forma) = request.what.forma() {
-                prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
-            }
-            // The deleted policies are part of the plan, and so of its hash.
-            if !settings.is_empty() {
-                crate::records::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
-                prepared.hash = prepared.plan.hash();
-            }
-            let mut marked = self.finish_undo(&mut prepared).await?;
-            for row in prepared.rows.iter().filter(|row| selected.contains(&row.id)) {
-                if marked.contains(&row.id) && request.what.names_label(row) {
-                    marked.remove(&row.id);
-                }
-            }
-            let checks = DestroyChecks {
-                what: &request.what,
-                warnings,
-                marked,
-                catalog: &self.services.catalog,
-                services: &self.services,
-            };
-            let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
-            let request = AssessRequest { clearance, options: &request.options, intent };
-            let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
-            let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
-            applied.planned.composition = composition;
-            Ok(applied)
-        })
+        }
+        let checks = DestroyChecks {
+            what: &request.what,
+            warnings,
+            marked,
+            catalog: &self.services.catalog,
+            services: &self.services,
+        };
+        let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
+        let request = AssessRequest { clearance, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+        let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
+        applied.planned.composition = composition;
+        Ok(applied)
     }
 
     /// Makes the deletes of the rows that an earlier undo has marked put back what they have replaced. Returns all marked rows.

@@ -189,8 +189,7 @@ fn a_stage_uses_only_earlier_stages() {
 #[test]
 fn the_folders_inside_a_stage_form_no_circle() {
     let sources = sources_of("deploy");
-    let folders: BTreeSet<Vec<&str>> =
-        sources.iter().map(Source::folders).collect();
+    let folders: BTreeSet<Vec<&str>> = sources.iter().map(Source::folders).collect();
     let mut imports = BTreeSet::new();
     for source in &sources {
         let module = source.module();
@@ -228,7 +227,8 @@ fn a_type_of_deploy_is_implemented_in_its_own_folder() {
 
 #[test]
 fn no_type_of_the_core_is_implemented_in_too_many_files() {
-    let others = ["planner", "engine-core", "engine", "store-core", "store"].map(|name| format!("../engine/{name}"));
+    let others =
+        ["planner", "engine-core", "engine", "store-core", "store"].map(|name| format!("../engine/{name}"));
     let crates = CRATES.into_iter().chain(others.iter().map(String::as_str)).chain(["../base/core-model"]);
     let mut files: BTreeMap<String, usize> = BTreeMap::new();
     for crate_name in crates {

@@ -3,6 +3,9 @@
 use super::before::Before;
 use super::records::EarlierRecords;
 use super::{Restorer, limits};
+use crate::formae::RestoreOnFailure;
+use crate::start::AppliedForma;
+use async_trait::async_trait;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, ErrorCode, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret};
 use formwork_deploy::authorise::Clearance;
@@ -88,10 +91,9 @@ impl RestoreInputs {
     }
 }
 
-impl Restorer {
-    /// If an apply asks for a restore, adds the warnings of what cannot be undone and, for a run, the encrypted
-    /// [`RestoreInputs`]. Any other plan stays as it is.
-    pub(crate) async fn arm(
+#[async_trait]
+impl RestoreOnFailure for Restorer {
+    async fn arm(
         &self,
         clearance: &Clearance,
         prepared: &mut PreparedPlan,
@@ -118,6 +120,14 @@ impl Restorer {
             prepared.restore_inputs = Some(inputs.seal(&self.services.key, &prepared.plan.project));
         }
         Ok(())
+    }
+
+    fn attend_started(self: Arc<Self>, applied: &AppliedForma) {
+        if let Some(apply) = &applied.operation
+            && applied.planned.plan.restore == Some(RestoreRole::Apply)
+        {
+            self.attend(apply);
+        }
     }
 }
 

@@ -24,8 +24,7 @@ mod survey;
 mod values;
 
 use crate::planning::FormaPlanner;
-use crate::start::AppliedForma;
-use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
+use formwork_core_model::restore::{restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{Action, ErrorCode, Guard, OperationId, OperationRecord, Plan, StackId};
 use formwork_deploy::approval::ReviewRecord;
@@ -83,7 +82,7 @@ pub struct Restorer {
 }
 
 impl Restorer {
-    pub(crate) fn new(
+    pub fn new(
         services: &Arc<Services>,
         store: &Arc<dyn Store>,
         planner: &Arc<FormaPlanner>,
@@ -94,15 +93,6 @@ impl Restorer {
             store: store.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
-        }
-    }
-
-    /// Watches an apply that has just started and asks for a restore, to restore it if it fails.
-    pub(crate) fn attend_started(self: &Arc<Self>, applied: &AppliedForma) {
-        if let Some(apply) = &applied.operation
-            && applied.planned.plan.restore == Some(RestoreRole::Apply)
-        {
-            self.attend(apply);
         }
     }
 
