@@ -1,6 +1,7 @@
 //! Chooses the template and the parameters that a request deploys.
 
 use super::Formations;
+use super::earlier_parameters::{add_revision_parameters, replaced_by_defaults};
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
 use crate::records::formations::{FormationRecord, FormationStatus, open_template};
@@ -51,10 +52,16 @@ impl Formations {
         };
         match (existing, source) {
             (Some(record), TemplateSource::Revision(number)) => {
-                self.add_revision_parameters(record, number, &checked.template, &mut supplied).await?;
+                add_revision_parameters(&self.services, record, number, &checked.template, &mut supplied)
+                    .await?;
             }
             (Some(record), _) => {
-                checked.warnings.extend(self.replaced_by_defaults(record, &checked.template, &supplied));
+                checked.warnings.extend(replaced_by_defaults(
+                    &self.services,
+                    record,
+                    &checked.template,
+                    &supplied,
+                ));
             }
             (None, _) => {}
         }

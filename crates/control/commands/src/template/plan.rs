@@ -5,6 +5,7 @@ use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
 use super::owner::claim;
 use super::saved::SavePlan;
+use super::settings::changed_settings;
 use super::view::load_formation;
 use crate::records::formations::FormationRecord;
 use crate::start::PlannedForma;
@@ -251,7 +252,7 @@ impl Formations {
             .await?;
         let mut preview = assessed.preview();
         super::failed_reads::mark(&mut preview);
-        let settings = self.changed_settings(&plan_input, checked.to_store(), &preview);
+        let settings = changed_settings(&self.services, &plan_input, checked.to_store(), &preview);
         if !is_saved {
             return Ok(PlannedForma { settings, ..preview.shown.into() });
         }

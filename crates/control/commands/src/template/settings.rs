@@ -1,41 +1,38 @@
 //! The changes of a formation that have no step: those of its outputs, metadata and parameters, and its own deletion.
 
-use super::Formations;
 use super::plan::FormationPlanInput;
 use crate::records::formations::notes::NO_ECHO;
 use crate::records::stacks::settings::SettingChange;
 use formwork_access::authorise;
 use formwork_core_model::Json;
 use formwork_deploy::assess::Preview;
+use formwork_services::services::Services;
 use serde_json::Map;
 
-impl Formations {
-    /// The changes of a deploy of `template`. They show stored values, so a caller who may not get the formation sees none.
-    pub(super) fn changed_settings(
-        &self,
-        plan_input: &FormationPlanInput<'_>,
-        template: &Json,
-        preview: &Preview,
-    ) -> Vec<SettingChange> {
-        let name = plan_input.name;
-        let Some(record) = plan_input.existing else { return template_settings(name, &Json::Null, template) };
-        if !authorise::may(plan_input.clearance, &record.access_request("formations:GetFormation")) {
-            return Vec::new();
-        }
-        let mut changes =
-            template_settings(name, &record.template(&self.services.key).unwrap_or_default(), template);
-        // A parameter that changes no resource may still change an output.
-        if preview.shown.changes.iter().all(|change| change.details.shown_action.is_unchanged())
-            && let Some(old) = &record.doc.resolved_parameters
-            && let Some(new) = &preview.prepared.notes.resolved_parameters
-        {
-            let is_shown = |value: Option<&Json>| value.is_some_and(|value| value != NO_ECHO);
-            let mut parameters = differences(name, "parameter", old, new);
-            parameters.retain(|change| is_shown(change.before.as_ref()) && is_shown(change.after.as_ref()));
-            changes.extend(parameters);
-        }
-        changes
+/// The changes of a deploy of `template`. They show stored values, so a caller who may not get the formation sees none.
+pub(super) fn changed_settings(
+    services: &Services,
+    plan_input: &FormationPlanInput<'_>,
+    template: &Json,
+    preview: &Preview,
+) -> Vec<SettingChange> {
+    let name = plan_input.name;
+    let Some(record) = plan_input.existing else { return template_settings(name, &Json::Null, template) };
+    if !authorise::may(plan_input.clearance, &record.access_request("formations:GetFormation")) {
+        return Vec::new();
     }
+    let mut changes = template_settings(name, &record.template(&services.key).unwrap_or_default(), template);
+    // A parameter that changes no resource may still change an output.
+    if preview.shown.changes.iter().all(|change| change.details.shown_action.is_unchanged())
+        && let Some(old) = &record.doc.resolved_parameters
+        && let Some(new) = &preview.prepared.notes.resolved_parameters
+    {
+        let is_shown = |value: Option<&Json>| value.is_some_and(|value| value != NO_ECHO);
+        let mut parameters = differences(name, "parameter", old, new);
+        parameters.retain(|change| is_shown(change.before.as_ref()) && is_shown(change.after.as_ref()));
+        changes.extend(parameters);
+    }
+    changes
 }
 
 /// The outputs and metadata that differ between two templates of a formation, as they declare them.
