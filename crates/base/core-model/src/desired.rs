@@ -3,9 +3,8 @@
 //! A *stack* is a group of resources that are applied together.
 
 use crate::{
-    DeletionPolicy, EdgeKind, Expr, GainedSafeguard, Label, Matching, Metadata, Mode, NativeId, OnFailure,
-    Ownership, Path, ProjectId, RefTarget, ReplaceOrder, RowId, SourceMap, StackId, StackKey, TargetName,
-    TypeName,
+    DeletionPolicy, EdgeKind, Expr, Label, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
+    ProjectId, RefTarget, ReplaceOrder, Row, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -144,4 +143,21 @@ pub struct Dependency {
     pub kind: EdgeKind,
     /// Where it was declared.
     pub path: Path,
+}
+
+/// The policy that keeps more: `protect` before `retain` before `delete`.
+pub fn stricter(one: DeletionPolicy, other: DeletionPolicy) -> DeletionPolicy {
+    match (one, other) {
+        (DeletionPolicy::Delete, _) | (_, DeletionPolicy::Protect) => other,
+        _ => one,
+    }
+}
+
+/// The safeguard that a stack gains with a plan. Declared resources have it in their own policies.
+#[derive(Clone, Debug, Default)]
+pub struct GainedSafeguard {
+    /// The policy that the rows which the plan removes have at least.
+    pub policy: DeletionPolicy,
+    /// The rows that the plan leaves out, each with the stricter policy to record for it.
+    pub excluded: Vec<(Row, DeletionPolicy)>,
 }

@@ -49,26 +49,24 @@ mod pinned_type;
 mod plan;
 pub mod provider_work;
 mod recorded;
-mod referents;
 pub mod report;
 pub mod reserved;
 mod resource_kind;
 pub mod restore;
 mod row;
-mod safeguards;
 pub mod setting_names;
-mod setting_role;
 mod stack_order;
 mod step_inputs;
-mod subject;
 pub mod target;
 pub mod target_config;
 mod type_rules;
 mod unknown_type;
 
 pub use co_owned::CoOwned;
-pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
-pub use diagnostic::{Diagnostic, Diagnostics};
+pub use desired::{
+    Dependency, Desired, GainedSafeguard, PlanOverrides, ResourceDesired, StackDesired, stricter,
+};
+pub use diagnostic::{Diagnostic, Diagnostics, Subject};
 pub use diagnostic_detail::DiagnosticDetail;
 pub use duration::parse_duration;
 pub use edits::{EditRole, EditSource};
@@ -97,10 +95,8 @@ pub use plan::{
 pub use recorded::{RecordedValues, with_value};
 pub use resource_kind::ResourceKind;
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, RowObject, TargetRev, UniqueValue};
-pub use safeguards::{GainedSafeguard, stricter};
-pub use setting_role::SettingRole;
+pub use setting_names::SettingRole;
 pub use stack_order::{Barrier, StackOrder};
-pub use subject::Subject;
 pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;
 

@@ -4,7 +4,6 @@
 use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
 use crate::health::HealthMonitor;
 use crate::managed_secrets::ManagedSecrets;
-use crate::nested_roots::NestedRoots;
 use formwork_access::actors::system_principal;
 use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;
@@ -31,6 +30,7 @@ use formwork_services::types::catalog::TargetTypes;
 use formwork_store_core::{DomainTx, NewObject, Record as _, Store, encode_over};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The delay before the first scan of a new or changed target, in milliseconds.
@@ -462,5 +462,45 @@ impl FoundResource {
             label: doc.label.clone(),
             properties: doc.properties.masked(),
         }
+    }
+}
+
+/// The roots of a scanned target, and their relation to those of the other targets.
+///
+/// One target's root may be inside another's.
+struct NestedRoots<'h> {
+    own: Vec<Root<'h>>,
+    /// The directories of the roots below them.
+    inner: Vec<PathBuf>,
+    /// Whether another root is above one of them. Its stacks know the scanned objects by other ids.
+    pub(crate) has_outer: bool,
+}
+
+impl<'h> NestedRoots<'h> {
+    fn new(own: Vec<Root<'h>>) -> Self {
+        Self { own, inner: Vec::new(), has_outer: false }
+    }
+
+    /// Whether the scanned target has no root.
+    fn is_empty(&self) -> bool {
+        self.own.is_empty()
+    }
+
+    /// Compares the root of another target with them.
+    fn add(&mut self, other: &Root<'_>) {
+        for own in self.own.iter().filter(|own| own.directory != other.directory) {
+            self.has_outer |= own.directory.starts_with(&other.directory);
+            if other.directory.starts_with(&own.directory) {
+                self.inner.push(other.directory.clone());
+            }
+        }
+    }
+
+    /// Whether an object of the scanned target is inside a root below it.
+    fn is_in_inner(&self, doc: &UnmanagedDoc) -> bool {
+        self.own.iter().filter(|own| own.holds(&doc.type_name)).any(|own| {
+            let path = own.path_of(doc.native_id.as_str());
+            self.inner.iter().any(|inner| path.starts_with(inner) && path != *inner)
+        })
     }
 }

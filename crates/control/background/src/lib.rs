@@ -12,7 +12,6 @@ pub mod health;
 pub mod instance;
 pub mod job_leases;
 mod managed_secrets;
-mod nested_roots;
 mod new_drift;
 pub mod policy_schedule;
 pub mod reap;

@@ -7,26 +7,19 @@
 //!
 //! A *namespace* is the prefix of one plugin's types, such as `POSTGRES`. A *target* is a provider configuration.
 
-mod conflict;
 mod content;
-mod content_attribute;
-mod coverage;
-mod dependents;
 mod discovery;
 mod extract;
 mod host;
 
-pub use conflict::ConflictHint;
-pub use content::{ContentHint, ContentNames};
-pub use content_attribute::ContentAttribute;
-pub use coverage::CoverageHint;
-pub use dependents::{DependentFate, DependentHint};
+pub use content::{ContentAttribute, ContentHint, ContentNames};
 pub use discovery::{DefaultHint, DiscoveryHints, PartHint, link_of_parent, link_of_part};
 pub use extract::{ExtractFact, ExtractHint, InlineParts, PartForm, SqlFact, StatedLink};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
 use crate::setting_names::folded;
-use crate::{Json, ReplaceOrder, TypeName};
+use crate::{Json, Path, ReplaceOrder, TextAt, TypeName};
+use formwork_rules::Wildcards;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The hints of all plugins. They can only be added to, so no plugin can take away the protection of another.
@@ -313,5 +306,82 @@ impl PluginHints {
     /// Each namespace that has a [clone setting](Self::add_clone_setting), with that setting.
     pub fn clone_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.clone_settings.iter().map(|(namespace, setting)| (namespace.as_str(), setting.as_str()))
+    }
+}
+
+/// Types whose objects cannot exist independently if some of their properties are equal, as a file and a link at one
+/// path cannot. The delete of one must precede the write of another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConflictHint {
+    /// The types.
+    pub types: Vec<TypeName>,
+    /// The properties that have the same value in both.
+    pub shared: Vec<String>,
+}
+
+impl ConflictHint {
+    /// The values that an object has in common with those in its way; `None` if one is not set or not known.
+    pub fn values(&self, properties: TextAt<'_>) -> Option<Vec<String>> {
+        self.shared.iter().map(|name| properties(&Path::of([name]))).collect()
+    }
+}
+
+/// The objects that another one covers, as a grant on all tables of a schema covers those tables. A covering object
+/// must be written again to reach an object that came later.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CoverageHint {
+    /// The property of the covering object that selects this hint.
+    pub selector: String,
+    /// The value that it must have.
+    pub selector_value: String,
+    /// The type of the covered objects.
+    pub covered_type: TypeName,
+    /// The properties that have the same value in both.
+    pub shared: Vec<String>,
+    /// The properties of a covered object whose update can give the covering one more to cover.
+    pub extended_by: Vec<String>,
+}
+
+impl CoverageHint {
+    /// Whether an object may cover another one at its target. A value that is not known yet may be any.
+    pub fn may_cover(&self, covering: TextAt<'_>, other_type: &TypeName, other: TextAt<'_>) -> bool {
+        let may_be_shared = |name: &String| {
+            let path = Path::of([name]);
+            covering(&path).zip(other(&path)).is_none_or(|(own, other)| own == other)
+        };
+        *other_type == self.covered_type
+            && covering(&Path::of([&self.selector])).is_none_or(|value| value == self.selector_value)
+            && self.shared.iter().all(may_be_shared)
+    }
+}
+
+/// States what the delete of an object means for those that name it. Types may have the wildcards `*` and `?`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DependentHint {
+    /// The types of the deleted object.
+    pub named: Vec<String>,
+    /// The types of the objects that name it.
+    pub dependents: Vec<String>,
+    /// Their fate.
+    pub fate: DependentFate,
+}
+
+/// The fate of an object that names a deleted one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DependentFate {
+    /// With the name in this property, it is lost with the other object, or blocks its delete.
+    GoesFirst(Path),
+    /// The same, for a property with a path in which the name follows this prefix.
+    GoesFirstBelow(Path, String),
+    /// It stays as it is, unless another hint or its schema says that it goes first.
+    Survives,
+}
+
+impl DependentHint {
+    fn applies_to(&self, dependent: &TypeName, named: &TypeName) -> bool {
+        let has = |patterns: &[String], name: &TypeName| {
+            patterns.iter().any(|pattern| Wildcards::StarAndQuestionMark.matches(pattern, name.as_str()))
+        };
+        has(&self.named, named) && has(&self.dependents, dependent)
     }
 }

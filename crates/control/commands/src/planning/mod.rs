@@ -30,7 +30,6 @@ pub(crate) mod secret_settings;
 pub(crate) mod selection;
 pub(crate) mod shared_targets;
 mod skips;
-mod source_rows;
 pub(crate) mod stored_credentials;
 pub(crate) mod stored_variables;
 pub(crate) mod takeovers;
@@ -40,18 +39,20 @@ pub(crate) mod validate;
 use cascade::Cascade;
 use common::request_from_rows;
 use formwork_core_model::{
-    Desired, Observation, OperationKind, Ref, RefTarget, Row, RowId, StackKey, TARGET_STACK, target_stack,
+    Desired, Observation, OperationKind, Ref, RefTarget, Row, RowId, StackId, StackKey, TARGET_STACK,
+    target_stack,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::Consultation;
 use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
+use formwork_deploy::shared::outdated::outdated;
 use formwork_forma_model::stack_id;
 use formwork_planner::{Imports, KnownStacks, PlanRequest, Skips};
+use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use generators::Rotations;
-use source_rows::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -153,5 +154,43 @@ pub struct FormaPlanner {
 impl FormaPlanner {
     pub fn new(services: &Arc<Services>, pipeline: &Arc<Pipeline>) -> Self {
         Self { services: services.clone(), pipeline: pipeline.clone() }
+    }
+}
+
+/// The rows from which a desired state was worked out.
+///
+/// Planning loads the rows several times, and the engine compares only the last of them with the store. A declaration
+/// from an earlier load would undo the operation that came between.
+#[derive(Debug, Default)]
+pub struct SourceRows {
+    revisions: BTreeMap<RowId, u64>,
+    /// The stacks of which a new row counts as a change too, since the plan would delete it.
+    whole_stacks: BTreeSet<StackId>,
+}
+
+impl SourceRows {
+    /// Adds rows. One that is known keeps its first revision.
+    pub fn add<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) {
+        for row in rows {
+            self.revisions.entry(row.id.clone()).or_insert(row.revision);
+        }
+    }
+
+    /// Adds all rows of a stack that is reconciled.
+    pub(crate) fn add_whole_stack(&mut self, stack: &StackId, rows: &[Row]) {
+        self.whole_stacks.insert(stack.clone());
+        self.add(rows);
+    }
+
+    /// Compares them with the `loaded` rows of the desired stacks.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED`.
+    fn check_unchanged(&self, loaded: &[Row]) -> Result<(), ControlError> {
+        let is_source =
+            |row: &&Row| self.revisions.contains_key(&row.id) || self.whole_stacks.contains(&row.stack);
+        let now: BTreeMap<RowId, u64> =
+            loaded.iter().filter(is_source).map(|row| (row.id.clone(), row.revision)).collect();
+        if now == self.revisions { Ok(()) } else { Err(outdated("A stack")) }
     }
 }

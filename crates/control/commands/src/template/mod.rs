@@ -7,7 +7,6 @@ mod destroy;
 mod discover;
 mod dropped_properties;
 mod earlier_parameters;
-mod failed_reads;
 mod graph;
 mod history;
 mod kept_properties;

@@ -12,9 +12,10 @@ use crate::start::PlannedForma;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_core_model::{ErrorCode, OnFailure, Plan, ProjectId, StackId, StackKey};
-use formwork_deploy::assess::AssessRequest;
+use formwork_core_model::{ErrorCode, Observation, OnFailure, Plan, ProjectId, StackId, StackKey};
+use formwork_deploy::assess::{AssessRequest, Preview};
 use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
@@ -24,6 +25,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::request::input::{Parameters, TemplateInput};
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
@@ -251,7 +253,7 @@ impl Formations {
             .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
             .await?;
         let mut preview = assessed.preview();
-        super::failed_reads::mark(&mut preview);
+        show_failed_reads(&mut preview);
         let settings = changed_settings(&self.services, &plan_input, checked.to_store(), &preview);
         if !is_saved {
             return Ok(PlannedForma { settings, ..preview.shown.into() });
@@ -303,5 +305,26 @@ pub(crate) fn rebind(plan: &mut Plan, stack: &StackId, key: &StackKey) {
     }
     for base in plan.bases.iter_mut().filter(|base| base.stack.as_str() == PLACEHOLDER_ID) {
         base.stack = stack.clone();
+    }
+}
+
+/// Removes the current properties of the resources whose objects could not be read.
+///
+/// In a rejected plan they also count as updates, because a
+/// client that reads only the actions must not take them for unchanged.
+fn show_failed_reads(preview: &mut Preview) {
+    let Preview { shown, prepared, .. } = preview;
+    let unread: BTreeSet<&str> = (prepared.rows.iter())
+        .filter(|row| matches!(prepared.observed.get(&row.id), Some(Observation::Failed { .. })))
+        .map(|row| row.label.as_str())
+        .collect();
+    for change in shown.changes.iter_mut().filter(|change| unread.contains(change.logical_id.as_str())) {
+        if let Some(diff) = &mut change.diff {
+            diff.current = None;
+        }
+        if shown.is_rejected && change.action == "no-op" {
+            change.action = "update";
+            change.details.shown_action = ShownAction::Update;
+        }
     }
 }

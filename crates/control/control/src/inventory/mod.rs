@@ -2,7 +2,6 @@
 
 mod drift;
 mod extract;
-mod formation_state;
 mod graph;
 mod lists;
 mod lookups;
@@ -19,10 +18,17 @@ pub use lookups::Lookups;
 pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
+use formwork_access::authorise;
 use formwork_background::health::HealthMonitor;
-use formwork_commands::template::FormationViews;
+use formwork_commands::state::{ListedRow, StateEntry, entry, find_row};
+use formwork_commands::template::{FormationViews, Formations};
+use formwork_core_model::{Row, StackId};
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::secrets::attributes::shown_attributes;
+use formwork_identity::Principal;
+use formwork_services::error::ControlError;
 use formwork_services::services::Services;
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// Lists and counts the stacks, resources, targets and policies of a project.
@@ -46,5 +52,36 @@ impl Inventory {
             health: health.clone(),
             pipeline: pipeline.clone(),
         }
+    }
+}
+
+impl Inventory {
+    /// The resources of a formation; or the one at an address, with its properties if the caller may plan the
+    /// formation.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `VALIDATION_FAILED` for an address that does not match exactly one
+    /// resource.
+    pub fn formation_state<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a StackId,
+        address: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
+        Box::pin(async move {
+            let formation = self.formation_views.get(principal, id).await?;
+            let live = formation.resources.into_iter().flatten().filter(Row::is_live);
+            let mut rows: Vec<ListedRow> = live.map(|row| (formation.name.clone(), row)).collect();
+            rows.sort_by(|(_, left), (_, right)| left.label.cmp(&right.label));
+            let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
+            let listed @ (_, row) = find_row(name, &rows)?;
+            let may_plan = authorise::may(principal, &Formations::planning(&formation.project_id, Some(id)));
+            let object = if may_plan { row.current.as_ref() } else { None };
+            Ok(vec![StateEntry {
+                properties: object.map(|object| object.sent.masked()),
+                attributes: object.map(|object| shown_attributes(object, &self.services.catalog)),
+                ..entry(listed)
+            }])
+        })
     }
 }

@@ -6,12 +6,11 @@ mod provenance;
 mod read_log;
 mod side_records;
 mod stranded;
-mod unchanged_stacks;
 
 use crate::assess::assessment::GuardFacts;
 use crate::assess::locks::LockChecker;
 use crate::assess::{AssessRequest, AssessedPlan, ShownPlan};
-use crate::authorise::{Clearance, target_owner_writes};
+use crate::authorise::{Clearance, Effect, target_owner_writes};
 use crate::locate::Locator;
 use crate::prepare::PreparedPlan;
 use crate::shared::request::Intent;
@@ -20,7 +19,7 @@ use crate::shared::versions::VersionKeeper;
 use crate::start::read_log::Beginning;
 use formwork_core_model::group::is_state_only;
 use formwork_core_model::{
-    Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId,
+    Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, TARGET_STACK,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{BeginError, BeginRequest, Engine};
@@ -31,6 +30,7 @@ use formwork_services::records::ids;
 use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, DomainError, StoreError};
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The number of planning attempts before `PLAN_OUTDATED` is returned.
@@ -221,6 +221,42 @@ impl Starter {
             BeginError::Store(StoreError::Object(error)) => (operation.on_conflict)(error),
             error => self.locks.not_begun(clearance, error, plan).await,
         }
+    }
+
+    /// Takes the closed stacks out of a plan's side records, and stores the notes about its other unchanged stacks.
+    ///
+    /// Its caller needs no right to apply them. The records of a stack that the caller may only plan stay as they are.
+    async fn record_unchanged_stacks(
+        &self,
+        clearance: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        if prepared.plan.order.is_none() {
+            return Ok(());
+        }
+        let unchanged = prepared.unchanged.take();
+        let mut labels: BTreeSet<String> = prepared.confirms.keys().cloned().collect();
+        for change in &prepared.file_changes {
+            labels.extend(change.doc["label"].as_str().map(str::to_owned));
+        }
+        if let Some(whole) = &unchanged {
+            labels.extend(whole.plan.stacks.iter().map(|stack| stack.key.name.to_string()));
+        }
+        let mut open = BTreeSet::new();
+        for label in labels {
+            if label == TARGET_STACK || clearance.would_allow(Effect::Stack(label.clone())).await? {
+                open.insert(label);
+            }
+        }
+        prepared.confirms.retain(|label, _| open.contains(label));
+        prepared
+            .file_changes
+            .retain(|change| change.doc["label"].as_str().is_some_and(|label| open.contains(label)));
+
+        let Some(mut whole) = unchanged else { return Ok(()) };
+        Arc::make_mut(&mut whole.plan).stacks.retain(|stack| open.contains(&*stack.key.name));
+        let notes = self.stack_notes(&whole, None).await?;
+        self.commit_without_operation(&whole, notes).await
     }
 }
 

@@ -15,7 +15,6 @@
 
 mod fields;
 mod parse;
-mod pattern;
 mod rows;
 mod tags;
 
@@ -28,7 +27,6 @@ pub use tags::Tags;
 
 use crate::error::ControlError;
 use fields::Vocabulary;
-use pattern::Pattern;
 use std::borrow::Cow;
 
 /// A parsed query. The empty query matches every record.
@@ -147,4 +145,40 @@ impl Query {
 /// A Boolean as it is written in queries.
 pub fn truth(value: bool) -> Cow<'static, str> {
     Cow::Borrowed(if value { "true" } else { "false" })
+}
+
+/// A value in which each wildcard matches any string.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Pattern {
+    /// The literal parts between the wildcards, in order. A pattern without wildcards has exactly one.
+    parts: Vec<String>,
+}
+
+impl Pattern {
+    fn exact(value: &str) -> Self {
+        Self { parts: vec![value.to_owned()] }
+    }
+
+    /// The literal value, if the pattern has no wildcard.
+    fn exactly(&self) -> Option<&str> {
+        match &*self.parts {
+            [only] => Some(only),
+            _ => None,
+        }
+    }
+
+    /// Whether the pattern consists only of wildcards.
+    fn is_anything(&self) -> bool {
+        self.parts.len() > 1 && self.parts.iter().all(String::is_empty)
+    }
+
+    /// The number of wildcards.
+    fn wildcard_count(&self) -> usize {
+        self.parts.len().saturating_sub(1)
+    }
+
+    /// Whether it matches the whole text.
+    fn matches(&self, text: &str) -> bool {
+        formwork_rules::matches_parts(&self.parts, text)
+    }
 }

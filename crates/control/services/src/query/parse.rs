@@ -1,8 +1,7 @@
 //! The query parser.
 
 use super::fields::{Field, Values, Vocabulary};
-use super::pattern::Pattern;
-use super::{Query, Sign, Term};
+use super::{Pattern, Query, Sign, Term};
 use crate::error::ControlError;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange, Suggest};
 use std::ops::Range;

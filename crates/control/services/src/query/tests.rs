@@ -1,4 +1,3 @@
-use super::pattern::Pattern;
 use super::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
