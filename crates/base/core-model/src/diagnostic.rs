@@ -120,7 +120,7 @@ impl Diagnostic {
         self
     }
 
-    /// Whether the cause is a restriction on the evaluation (a *confinement*), and not a mistake in the source.
+    /// Whether the cause is a restriction on the evaluation (a confinement), and not a mistake in the source.
     pub fn is_refusal(&self) -> bool {
         use DiagnosticDetail::{Refused, RefusedEnvironmentVariable, RefusedOutputs};
         matches!(self.detail, Some(Refused | RefusedEnvironmentVariable | RefusedOutputs))

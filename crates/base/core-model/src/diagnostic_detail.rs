@@ -1,6 +1,6 @@
 //! The facts of a diagnostic that other code acts on.
 //!
-//! A *forma* is a Pkl file that declares resources. A *confinement* restricts which files, downloads, programs and
+//! A *forma* is a Pkl file that declares resources. A confinement restricts which files, downloads, programs and
 //! environment variables its evaluation may use.
 
 use std::sync::Arc;

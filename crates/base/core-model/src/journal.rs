@@ -1,7 +1,7 @@
 //! The journal: an operation's write-ahead log. Each entry is durable before anything acts on it. It serves only for
 //! recovery; users see [`Event`](crate::Event)s.
 //!
-//! An *intent* records that a provider call is about to be made. Applying the entries to a row (`engine_core::fold`)
+//! An intent records that a provider call is about to be made. Applying the entries to a row (`engine_core::fold`)
 //! must give the row that the store holds.
 
 use crate::{

@@ -4,7 +4,7 @@
 //! followed by a reserved member for each fact that the core adds. A template's author can write such a member too. One
 //! that the core would have written differently stays among the annotations, so that the value keeps its bytes.
 //!
-//! *Annotations* are free-form JSON, and the *options* are `dependsOn` and `ignoreChanges`.
+//! Annotations are free-form JSON, and the options are `dependsOn` and `ignoreChanges`.
 
 use crate::reserved::{DEPENDS_ON, DISTINCT, FILES, IGNORE_CHANGES};
 use crate::{Digest, Json, Lifecycle, PathPattern, RefTarget, SlotId, TargetName};
@@ -91,7 +91,7 @@ impl Metadata {
         &self.lifecycle
     }
 
-    /// The slot with a row's *texts*: the declarations of its strings that contain references.
+    /// The slot with a row's texts: the declarations of its strings that contain references.
     ///
     /// A row that uses a generated value keeps them, because its properties have only the digest of a secret
     /// string. A rotation could not build the string again from that digest.

@@ -1,6 +1,6 @@
 //! Pinned types: the copy of each resource type's schema and capabilities that a plan carries.
 //!
-//! *Abilities* are the optional calls that a type answers. A *tier* is an object's place in the order of its target.
+//! Abilities are the optional calls that a type answers. A tier is an object's place in the order of its target.
 //!
 //! The abilities and tiers of a type are stored as the last property of its schema, under a name that no property has.
 

@@ -1,4 +1,4 @@
-//! A *report* is a plugin's account of one resource's plan, from which a plan in Terraform's format is assembled.
+//! A report is a plugin's account of one resource's plan, from which a plan in Terraform's format is assembled.
 //!
 //! It has members of that format, such as `resource_changes` and `output_changes`. Their `before` and `after` have a
 //! [`mask`](crate::mask) for each secret, and an [`unknown`] for each value that only the apply gives. Its other members may

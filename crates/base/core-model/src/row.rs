@@ -1,6 +1,6 @@
 //! Rows: the state's record of each resource, and of the provider's objects that belong to it.
 //!
-//! A row stays as a *tombstone* after its resource is deleted.
+//! A row stays as a tombstone after its resource is deleted.
 
 use crate::group::{RESOURCES, inner_addresses, type_in};
 use crate::{

@@ -1,6 +1,6 @@
 //! What the name of a setting suggests: a credential, an address or a path. All lists of such names are here.
 //!
-//! A question whose answer hides or refuses something is broad. One whose answer permits something is narrow. A *frozen* answer is
+//! A question whose answer hides or refuses something is broad. One whose answer permits something is narrow. An answer that is marked as frozen is
 //! part of stored digests or of generated schemas, and must not change. That goes for `formwork_rules::is_place_key` too.
 
 use formwork_model::{Path, Segment};

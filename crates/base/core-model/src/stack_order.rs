@@ -1,6 +1,6 @@
 //! The order between the stacks of a plan, where one uses another without referring to its resources.
 //!
-//! Many steps then wait for many others. They do so through a *barrier*, which keeps the plan linear in size.
+//! Many steps then wait for many others. They do so through a barrier, which keeps the plan linear in size.
 
 use crate::{StackId, StepId};
 use serde::{Deserialize, Serialize};

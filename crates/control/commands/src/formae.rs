@@ -6,7 +6,6 @@
 //! # Terms
 //!
 //! - A *stack* is a set of resources that is applied and locked together.
-//! - A *sealed* value is stored encrypted.
 
 use crate::planning::FormaPlanner;
 use crate::planning::generators::RotationFinder;

@@ -1,6 +1,6 @@
 //! The commands that change or show stacks, in three levels. Each uses only lower ones.
 //!
-//! 1. The *verbs*: `apply/`, `destroy/`, `undo/`, `rotate/`, `state/`, `export/` and `template/`. None imports another.
+//! 1. The verbs: `apply/`, `destroy/`, `undo/`, `rotate/`, `state/`, `export/` and `template/`. None imports another.
 //! 2. `planning/` turns a desired state into a plan that the guards can assess. It knows no verb.
 //! 3. `records/` reads and writes the records of stacks and formations. It never plans.
 //!
@@ -9,6 +9,11 @@
 //! pipeline how the stacks of formae differ from formations.
 //!
 //! The terms that all use cases share are defined in [`formwork_services`].
+//!
+//! # Terms
+//!
+//! - A stack's *upstream* is a stack from which it takes values. It is *behind* if one has changed since it was
+//!   applied.
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 

@@ -12,9 +12,17 @@
 //! # Terms
 //!
 //! - An *endpoint* is a target's configuration with its secrets.
-//! - A resource's *settings*, such as its deletion policy, exist only in the state and are not sent to a provider.
-//! - A *slot* is one of an operation's named secrets.
+//! - A resource's settings, such as its deletion policy, exist only in the state and are not sent to a provider.
 //! - `seen` names an observation.
+//! - The *target stack* is the internal stack whose rows are a project's shared targets.
+//! - A *direct write* changes one of the platform's objects through the REST API, not by a plan.
+//! - A *trusted* row is one whose object a plan does not read, because nothing gives a reason to doubt it.
+//! - A request's *reach* is the stacks that it may read although it does not change them.
+//! - A *displaced* resource is one whose shared target was pointed at another place for another stack.
+//! - An *adjustment* is a target's configuration that differs from the stored one only in credentials or harmless
+//!   settings.
+//! - A file's *remains* tell why a provider reports it as gone: it was deleted, edited, or never written in this
+//!   checkout.
 //!
 //! The terms that all use cases share are defined in [`formwork_services`].
 

@@ -12,6 +12,8 @@
 //! - A *site* is the argument, loop, local or output that generated lines were translated from.
 //! - A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
 //! - A *term* is translated Pkl code with its type, and a *gap* is the reason why something has no translation.
+//! - A term's *frame* is the literal text that its code reveals. It decides whether the term may be written as a
+//!   secret.
 
 mod arguments;
 mod bodies;

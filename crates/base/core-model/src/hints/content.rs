@@ -1,6 +1,6 @@
 //! The content of an object, and the attributes that reveal it.
 //!
-//! The *content* is an object's payload, such as the text of a file. A *spelling* is one property that can hold it,
+//! The content is an object's payload, such as the text of a file. A spelling is one property that can hold it,
 //! such as plain text or Base64.
 
 use crate::{Path, Stored};

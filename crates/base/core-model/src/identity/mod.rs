@@ -1,7 +1,7 @@
 //! Decides whether two places, or two objects, are the same. Ownership, approvals, permissions, moves and discovery all
 //! ask here, and differ only in what they do with a doubt.
 //!
-//! A *place* is the account, cluster, server or directory that a target leads to. Two objects are one if they have the
+//! A place is the account, cluster, server or directory that a target leads to. Two objects are one if they have the
 //! same type and name in the same place.
 
 mod address;

@@ -1,4 +1,4 @@
-//! Chooses the *pending* rotations that an apply carries out: those that are due, or unfinished outside its forma.
+//! Chooses the pending rotations that an apply carries out: those that are due, or unfinished outside its forma.
 //!
 //! Nobody has asked for them, so one that adds an obstacle is postponed with a warning. Previews decide that for every
 //! request, so that a plan and its run agree.

@@ -1,6 +1,6 @@
 //! Converts stored properties and outputs to the declarations of a snapshot.
 //!
-//! A *snapshot* is the input of an exporter.
+//! A snapshot is the input of an exporter.
 
 use crate::records::stacks::outputs::{StackRows, row_of};
 use formwork_core_model::{

@@ -1,4 +1,4 @@
-//! Lists, shows and cancels commands. A *command* is an operation as `formwork command` shows it. Operations on
+//! Lists, shows and cancels commands. A command is an operation as `formwork command` shows it. Operations on
 //! formations are included, since all operations share one table.
 
 use super::{Operations, follows, operation_view, stacks_of};

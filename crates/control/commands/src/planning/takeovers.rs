@@ -1,7 +1,7 @@
 //! Undoes the creates that have replaced something. A plugin that has a record of that puts it back. Any other such object is
 //! kept, and no later apply or destroy deletes it unasked.
 //!
-//! An undo may end early, and the apply of the earlier source then does the rest. So it *marks* these rows in their stacks' records.
+//! An undo may end early, and the apply of the earlier source then does the rest. So it marks these rows in their stacks' records.
 
 use crate::records::address::Address;
 use crate::records::from_rows::by_id;

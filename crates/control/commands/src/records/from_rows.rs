@@ -3,7 +3,7 @@
 //! A stored reference keeps the label and stack that it was sent with. After a rename or a move, the row's
 //! [referents](Row::referent) say which resource it means.
 //!
-//! A rebuilt declaration *follows* its row. `known` is a cache of the rows that were read for it.
+//! A rebuilt declaration follows its row. `known` is a cache of the rows that were read for it.
 
 use super::stacks::name_of_stack;
 use formwork_core_model::{

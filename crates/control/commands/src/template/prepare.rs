@@ -1,4 +1,4 @@
-//! Parses and checks a template, and *lowers* it: converts it, with its parameters, to a desired state.
+//! Parses and checks a template, and lowers it: converts it, with its parameters, to a desired state.
 
 use super::Templates;
 use formwork_core_model::{

@@ -5,7 +5,7 @@
 //! default. Secrets that cannot be read and ignored paths are safeguards, and stay. So is a limit on an object's rights,
 //! but a return is refused for that, since the limit may be the very thing that its user wants to take back.
 //!
-//! A *return* deploys a revision again.
+//! A return deploys a revision again.
 
 use super::Formations;
 use super::history::{kept, open_revision, template_of_revision};

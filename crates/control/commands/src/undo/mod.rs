@@ -2,7 +2,7 @@
 //!
 //! An earlier declaration does not give those values by itself. It omits the properties that were added later (`added.rs`), its
 //! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
-//! it is *adjusted* to send the values themselves, while the state records it as it was.
+//! it is adjusted to send the values themselves, while the state records it as it was.
 
 mod added;
 mod drift;

@@ -1,4 +1,4 @@
-//! *Pins* the references of earlier declarations that lead to other values by now: they send the values that they had.
+//! Pins the references of earlier declarations that lead to other values by now: they send the values that they had.
 
 use super::{Adjustments, key_in, referred_in, source_row};
 use crate::planning::{FormaPlanInput, FormaPlanner};

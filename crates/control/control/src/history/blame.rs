@@ -3,7 +3,7 @@
 //! That is the newest one which changed the applied value, or overwrote its drift, or else the one that created the
 //! object. A step that failed or was skipped does not count.
 //!
-//! An *entry* is an index record of the history, for one operation and one property or row.
+//! An entry is an index record of the history, for one operation and one property or row.
 
 use super::History;
 use super::object_blame::Sought;

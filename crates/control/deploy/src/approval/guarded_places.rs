@@ -1,6 +1,6 @@
 //! Finds the places that are guarded by stacks which require approval.
 //!
-//! A stack guards each target at which it has an object, unless that target is *shared*: a stack without a requirement
+//! A stack guards each target at which it has an object, unless that target is shared: a stack without a requirement
 //! has an object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is
 //! recorded, so no request can make such a target shared.
 

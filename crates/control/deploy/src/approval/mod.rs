@@ -1,6 +1,6 @@
 //! Decides which approvals a plan needs.
 //!
-//! A *takeover* accepts a different place for an existing target.
+//! A takeover accepts a different place for an existing target.
 
 mod applier;
 mod guarded_places;

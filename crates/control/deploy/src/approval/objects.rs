@@ -1,7 +1,7 @@
 //! Refuses the direct writes of objects that belong to a stack or formation which requires approval, and audits
 //! refusals.
 //!
-//! A *direct write* changes one of the platform's objects through the REST API, not by a plan.
+//! A direct write changes one of the platform's objects through the REST API, not by a plan.
 
 use super::{Requirements, ReviewRecord, approval_required};
 use crate::approval::Approvals;

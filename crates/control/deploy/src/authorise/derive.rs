@@ -1,7 +1,7 @@
 //! Derives a request's effects. They are derived first from its desired state, before anything is read, and again from
 //! its finished plan. No I/O.
 //!
-//! The project's shared targets are the rows of an internal stack, the *target stack*.
+//! The project's shared targets are the rows of an internal stack, the target stack.
 
 use super::address::{Connection, has_leaf};
 use super::list::{Effect, Effects, each_ref};

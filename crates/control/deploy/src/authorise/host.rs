@@ -1,4 +1,4 @@
-//! Keeps targets from reaching parts of the server's own machine, its *host*, that their callers may not use.
+//! Keeps targets from reaching parts of the server's own machine, its host, that their callers may not use.
 //!
 //! It applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning
 //! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores

@@ -1,4 +1,4 @@
-//! A request's *reach*: the stacks that it may read although it does not change them.
+//! A request's reach: the stacks that it may read although it does not change them.
 //!
 //! Before a delete, and before some creates, the engine compares the object with those of other stacks. It may connect
 //! only to the targets of stacks that the caller could plan. An operation outlasts its request, so it keeps a record of

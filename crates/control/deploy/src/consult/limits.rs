@@ -1,9 +1,9 @@
 //! Decides which of the planner's questions are asked for a caller who may plan but not apply.
 //!
 //! A question is asked as it is if it uses only applied settings and inputs, or an [adjustment](crate::shared::targets::adjustment)
-//! of them. Any other is *confined* if the caller may send code to its target, and otherwise *withheld*.
+//! of them. Any other is confined if the caller may send code to its target, and otherwise withheld.
 //!
-//! Whoever compares a source with a review may *repeat* the questions of its submission, in the way that they were asked.
+//! Whoever compares a source with a review may repeat the questions of its submission, in the way that they were asked.
 
 use super::{Consultant, Consultation};
 use crate::authorise::{Clearance, each_ref};

@@ -2,7 +2,7 @@
 //! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
 //! needs only one.
 //!
-//! A provider's answer is an *opinion*. Reading a row's object may be *deferred* until a round shows that the plan
+//! A provider's answer is an opinion. Reading a row's object may be deferred until a round shows that the plan
 //! needs it.
 
 mod declared_roots;

@@ -507,7 +507,7 @@ fn moving_rows(state: &Relocations) -> BTreeSet<&RowId> {
     state.moves.iter().filter(|moved| moved.target.is_some()).map(|moved| &moved.row).collect()
 }
 
-/// The type of a target's resources, if all are of one type that only *borrows* the target (as calls of Terraform
+/// The type of a target's resources, if all are of one type that only borrows the target (as calls of Terraform
 /// modules do), and one of them exists. That type's plugin is then asked for the scope. The plan has no other use for
 /// the target's own plugin, whose provider would hold hundreds of megabytes until the command ends.
 fn only_borrower<'a>(endpoints: Endpoints<'a>, name: &str) -> Option<&'a TypeName> {

@@ -1,6 +1,6 @@
 //! The checks of a target before a lookup reads a data source there, outside a plan.
 //!
-//! The *host rules* limit a target's access to the server's machine. The *place check* verifies that the target still
+//! The host rules limit a target's access to the server's machine. The place check verifies that the target still
 //! leads to the account or cluster that has its resources.
 
 use crate::authorise::{Clearance, Effect};

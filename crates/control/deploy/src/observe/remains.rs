@@ -1,7 +1,7 @@
 //! Asks what is left in the place of an object that is reported as gone.
 //!
 //! A provider may report a file as gone if it was deleted, if it was edited, and if this checkout never had it. Its
-//! *remains* tell these apart: none, the file's content or its checksum, or the mark of an unwritten object.
+//! remains tell these apart: none, the file's content or its checksum, or the mark of an unwritten object.
 
 use crate::authorise::Clearance;
 use crate::locate::relocations::Relocations;

@@ -1,4 +1,4 @@
-//! The code of modules that callers send to a server: a *package* for each project and checksum.
+//! The code of modules that callers send to a server: a package for each project and checksum.
 //!
 //! A call declares its module's checksum, so a plan's hash pins the code. The core never looks inside a package.
 //!

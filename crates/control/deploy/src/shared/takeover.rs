@@ -1,4 +1,4 @@
-//! Recognises the objects that already existed when their create ran, and that it *took over*.
+//! Recognises the objects that already existed when their create ran, and that it took over.
 //! Going back to an earlier state must not delete them.
 
 use formwork_core_model::{

@@ -3,7 +3,7 @@
 //! A request that declares stacks [adopts](VersionKeeper::adopt) them, and any other [follows](VersionKeeper::follow)
 //! them. Both change the [`VersionChoice`] of the task, which the catalog and the engine consult.
 //!
-//! A row's *writer* is the provider version that last wrote it.
+//! A row's writer is the provider version that last wrote it.
 
 use formwork_core_model::{
     Action, Desired, EditRole, Plan, PlannedStack, Row, StackId, Step, TypeName, is_target_stack,

@@ -1,6 +1,6 @@
 //! Finds the resources that use a generated value, directly or through the secrets of others, in any stack.
 //!
-//! They are the generator's *followers*. One is *behind* if it has an older value.
+//! They are the generator's followers. One is behind if it has an older value.
 
 use super::readers::{has_earlier_value, readers_of, waiting_groups};
 use super::{RotationFinder, key_of_resource, key_of_row, referent};

@@ -1,4 +1,4 @@
-//! Finds the *holders*: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
+//! Finds the holders: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
 //! It updates them last, like the other objects that only store a secret for clients.
 
 use super::key_of_resource;

@@ -1,6 +1,6 @@
 //! Decides which generators draw in a plan, and adds the resources that use their values to that plan.
 //!
-//! A *rotation* is a draw together with the updates of all resources that use the value.
+//! A rotation is a draw together with the updates of all resources that use the value.
 
 pub(crate) mod due;
 mod followers;

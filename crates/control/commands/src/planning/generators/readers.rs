@@ -1,4 +1,4 @@
-//! Finds the *readers* of a generated value: the data sources, also those in a group, that have read it back from a service.
+//! Finds the readers of a generated value: the data sources, also those in a group, that have read it back from a service.
 //!
 //! A rotation reads them again after the resources that they depend on. It cannot tell when to read one that depends on no user of
 //! the value, so it is refused.

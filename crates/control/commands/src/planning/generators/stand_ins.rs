@@ -1,4 +1,4 @@
-//! Gives the generators that draw their *stand-ins*: values with which providers plan before the real ones exist.
+//! Gives the generators that draw their stand-ins: values with which providers plan before the real ones exist.
 
 use super::rotating::generated;
 use crate::planning::FormaPlanInput;

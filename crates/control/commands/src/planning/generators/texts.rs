@@ -1,4 +1,4 @@
-//! Stores and restores *texts*: the declarations of strings built from references, such as a connection string, in a
+//! Stores and restores texts: the declarations of strings built from references, such as a connection string, in a
 //! resource that uses a generated value.
 //!
 //! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these

@@ -3,7 +3,7 @@
 //! No forma asks for it, so its failure stops no command: the target may not exist yet. The source then guesses, and a plan
 //! that would lose one of its objects by that is rejected.
 //!
-//! A *source* is a part of a forma that the client expands into resources.
+//! A source is a part of a forma that the client expands into resources.
 
 use super::{DataLookups, LookUp};
 use formwork_core_model::target::TargetEffect;

@@ -1,4 +1,4 @@
-//! Answers a lookup of the outputs of a stack or a formation. A secret output is *withheld*: the answer has a
+//! Answers a lookup of the outputs of a stack or a formation. For a secret output, the answer has a
 //! placeholder instead of its value.
 //!
 //! A stack stores its outputs as declarations, whose references are resolved here against rows. An output that is

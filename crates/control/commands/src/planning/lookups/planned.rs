@@ -1,4 +1,4 @@
-//! The *planned outputs* of a merged forma's stacks: the values that they will have once its plan has run.
+//! The planned outputs of a merged forma's stacks: the values that they will have once its plan has run.
 //!
 //! The client answers a lookup of another part's stack with them, and the plan of the whole checks that it has. Whoever
 //! may plan a stack with its outputs may also look them up, so they need no permission of their own.

@@ -1,6 +1,6 @@
-//! The values that one stack takes from another, its *upstream*: outputs that it looks up, and properties that it refers to.
+//! The values that one stack takes from another, its upstream: outputs that it looks up, and properties that it refers to.
 //!
-//! A stack is *behind* if such a value has changed since it was applied.
+//! A stack is behind if such a value has changed since it was applied.
 //!
 //! | file | job |
 //! |---|---|

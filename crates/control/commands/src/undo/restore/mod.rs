@@ -5,7 +5,7 @@
 //! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
 //! At the end, `reading.rs` reads the objects again for the report.
 //!
-//! An apply's *note* is the stored record that it wants a restore.
+//! A `RestoreNote` records that an apply wants a restore.
 
 mod arming;
 mod before;

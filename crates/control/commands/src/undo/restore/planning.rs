@@ -1,6 +1,6 @@
 //! Plans a restore as a patch of the resources that the apply has changed, and starts it.
 //!
-//! A *survey* lists the changed resources, each with its intended action.
+//! A survey lists the changed resources, each with its intended action.
 
 use super::Restorer;
 use super::arming::RestoreInputs;

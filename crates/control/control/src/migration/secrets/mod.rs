@@ -1,7 +1,7 @@
 //! Gives the secrets that earlier releases stored in the clear the form of any other secret: a digest, and an encrypted copy
 //! if the state must be able to send the value again.
 //!
-//! To *conceal* a value is to replace it in that way. Each function that conceals returns whether it has changed anything.
+//! To conceal a value is to replace it in that way. Each function that conceals returns whether it has changed anything.
 
 mod past;
 mod shapes;

@@ -29,7 +29,7 @@ use formwork_store_core::UseFilter;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The deletes of a plan at one target, and the *residents*: the managed objects that could go with them.
+/// The deletes of a plan at one target, and the residents: the managed objects that could go with them.
 struct DeletionSite<'a> {
     deletions: Vec<&'a Deletion<'a>>,
     residents: Vec<(&'a ObjectState<'a>, Sameness)>,

@@ -1,4 +1,4 @@
-//! Refuses to delete or forget a *displaced* resource: one whose shared target was pointed at another place for another
+//! Refuses to delete or forget a displaced resource: one whose shared target was pointed at another place for another
 //! stack.
 //!
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files

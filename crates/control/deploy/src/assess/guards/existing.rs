@@ -1,6 +1,6 @@
 //! Refuses a provider's create whose object exists, since the provider may overwrite it.
 //!
-//! The plan's *own* objects do not count: those of the create's stack, and those that the plan gives up. The create is told
+//! The plan's own objects do not count: those of the create's stack, and those that the plan gives up. The create is told
 //! their names, because it looks by itself where the plan cannot.
 
 use crate::assess::GuardContext;

@@ -1,4 +1,4 @@
-//! Refuses a create whose object would have the same name as that of a remaining resource (its *namesake*). For an
+//! Refuses a create whose object would have the same name as that of a remaining resource (its namesake). For an
 //! object that the plan retains, it refuses or warns.
 //!
 //! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the

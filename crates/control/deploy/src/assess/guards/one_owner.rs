@@ -3,7 +3,7 @@
 //! The engine enforces this before each delete, because a create may return an object that exists. This check tells the
 //! user what is already known, and refuses the plans that the engine could stop only halfway.
 //!
-//! To *forget* an object is to remove its row without deleting the object.
+//! To forget an object is to remove its row without deleting the object.
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;

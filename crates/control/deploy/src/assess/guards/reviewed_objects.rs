@@ -5,7 +5,7 @@
 //! keeps a mark of each, and the start compares the marks. So what was already true at the submission never outdates a
 //! review.
 //!
-//! A *mark* says whether an object exists, with a digest of its drift.
+//! A mark says whether an object exists, with a digest of its drift.
 
 use super::changed_objects::{changed_targets, redirected_rows};
 use crate::approval::ReviewRecord;

@@ -1,7 +1,7 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
 //!
-//! The *direct route* is the REST call that would make the same change.
+//! The direct route is the REST call that would make the same change.
 
 use crate::assess::assessment::Assessment;
 use crate::assess::{Assessor, GuardContext};

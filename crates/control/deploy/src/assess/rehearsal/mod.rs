@@ -1,7 +1,7 @@
 //! Rehearses a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is then
 //! rolled back. That finds the steps which the platform would refuse.
 //!
-//! A value that only a plugin or a handler will know is left out, and makes its object *inexact*. A refusal that may
+//! A value that only a plugin or a handler will know is left out, and makes its object inexact. A refusal that may
 //! come from that is not reported.
 
 pub(crate) mod advice;

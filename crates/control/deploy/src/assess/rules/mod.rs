@@ -1,4 +1,4 @@
-//! Runs the *plan rules*, which are checks written in Pkl that can reject or warn of a plan's changes. An admin stores
+//! Runs the plan rules, which are checks written in Pkl that can reject or warn of a plan's changes. An admin stores
 //! some on the server, and a request brings others from its project.
 
 mod circumstances;

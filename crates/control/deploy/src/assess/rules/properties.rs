@@ -236,7 +236,7 @@ fn may_be_text(member: &Json, is_node: bool) -> bool {
     }
 }
 
-/// Encodes a value as the *nodes* that a rule gets: objects whose one key is `p` for a plain value, `h` for a hidden
+/// Encodes a value as the nodes that a rule gets: objects whose one key is `p` for a plain value, `h` for a hidden
 /// one, `a` for an array or `o` for an object.
 fn encode(value: &Planned) -> Json {
     match value {

@@ -1,6 +1,6 @@
 //! The changes of a plan as rules see them: its resources, the objects in its groups, and the objects of its hooks.
 //!
-//! A *hook* is an object, such as a Kubernetes job, that a step runs besides its own change.
+//! A hook is an object, such as a Kubernetes job, that a step runs besides its own change.
 
 use super::known_types::KnownTypes;
 use super::properties::{Properties, secret};
@@ -22,7 +22,7 @@ use std::collections::HashMap;
 /// The actions of a rule that names none.
 const DECLARING: [&str; 4] = ["create", "update", "replace", "adopt"];
 
-/// One change that rules may judge, called a *subject*, with its step.
+/// One change that rules may judge, called a subject, with its step.
 pub(super) struct JudgedChange<'a> {
     pub(super) step: &'a Step,
     /// The change without its properties, which differ between rules.

@@ -1,9 +1,9 @@
 //! Decides which objects a plan reads, if not all of them.
 //!
-//! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the
+//! Planning starts from the stored state, and trusts each row that gives no reason for doubt. It then reads what the
 //! plan would change, and plans again until it needs nothing more (`needs.rs`).
 //!
-//! The read of a root module is a plan of its code. It is *postponed* until the planner has asked about the root, whose one
+//! The read of a root module is a plan of its code. It is postponed until the planner has asked about the root, whose one
 //! run then answers both.
 //!
 //! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot

@@ -1,7 +1,7 @@
-//! After a round of planning, finds the *trusted* rows (those whose reads were skipped) that must be read after all. No
+//! After a round of planning, finds the trusted rows (those whose reads were skipped) that must be read after all. No
 //! I/O.
 //!
-//! A *question* is one that the planner has for a provider.
+//! A question is one that the planner has for a provider.
 
 use crate::authorise::each_ref;
 use crate::consult::Consultation;

@@ -1,4 +1,4 @@
-//! The record of a stack's *stranded* rows. A row is stranded if a request that did not plan it has recorded a new
+//! The record of a stack's stranded rows. A row is stranded if a request that did not plan it has recorded a new
 //! place for its target, so that its object may not be there. Stranded rows are always read, until an apply has planned
 //! them.
 //!

@@ -1,6 +1,6 @@
 //! Finds drift, by comparing the observation of an object with the properties last applied.
 //!
-//! Drift is *absorbed* once the declaration contains it.
+//! Drift is absorbed once the declaration contains it.
 
 pub mod computed;
 pub mod known_drift;

@@ -1,5 +1,5 @@
 //! The report of a restore. It is stored with the intended outcomes when the restore begins, and corrected from the
-//! restore's journal. Reads of the objects then *complete* it.
+//! restore's journal. Reads of the objects then complete it.
 
 use super::RestoreNote;
 use formwork_core_model::restore::restore_id;

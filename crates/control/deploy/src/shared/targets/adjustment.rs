@@ -1,4 +1,4 @@
-//! Recognises an *adjustment* of a target: a configuration that differs from the stored one only in the values of its
+//! Recognises an adjustment of a target: a configuration that differs from the stored one only in the values of its
 //! credentials, in settings that are known to be harmless, or in the name of a root's checkout. No I/O.
 //!
 //! Whoever may plan may connect with it, since it leads to the stored address.

@@ -1,6 +1,6 @@
 //! `state mv` within a group, between groups, and between a group and a plain resource.
 //!
-//! The source's objects are taken into a *parcel*, which only the group's plugin reads. It accepts them at another target
+//! The source's objects are taken into a parcel, which only the group's plugin reads. It accepts them at another target
 //! only if that is known to lead to the same place.
 
 mod into_group;

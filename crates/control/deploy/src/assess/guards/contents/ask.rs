@@ -1,6 +1,6 @@
 //! Asks a plugin for the contents of the objects that a plan deletes at one target.
 //!
-//! A *site* has those deletes, and the residents.
+//! A `DeletionSite` has those deletes, and the residents.
 
 use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};

@@ -35,7 +35,7 @@ pub(super) enum Lifetime<'a> {
     From(&'a Step),
 }
 
-/// A managed object in one of its states, also called a *resident*. An updated object has two.
+/// A managed object in one of its states, also called a resident. An updated object has two.
 #[derive(Clone, Copy)]
 pub(super) struct ObjectState<'a> {
     pub(super) label: &'a Label,

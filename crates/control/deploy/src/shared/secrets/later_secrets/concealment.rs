@@ -1,7 +1,7 @@
 //! Decides which values of an old record are secret: by their paths, by their digests, and by the values that they
 //! contain.
 //!
-//! To *conceal* a value is to replace it with a mask or a digest. `at` is the path of the value at hand.
+//! To conceal a value is to replace it with a mask or a digest. `at` is the path of the value at hand.
 
 use crate::shared::secrets::kept_secrecy::own_digest;
 use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
