@@ -222,7 +222,7 @@ mod tests {
             assert!(plugin.manifest.is_some(), "{name}: {:?}", plugin.faults);
             // The manifest that is written for a generated plugin must be valid too.
             let written =
-                Staged::of(&plugin.files().expect("written"), Some(&program())).expect("it is valid");
+                Staged::from_path(&plugin.files().expect("written"), Some(&program())).expect("it is valid");
             assert_eq!(written.name, name);
         }
         let mut expected = Plugins::none().hints();

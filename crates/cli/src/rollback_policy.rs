@@ -28,7 +28,7 @@ impl RollbackPolicy {
 
     /// Chooses a command's policy. One that goes ahead without a prompt keeps the objects: it may need the interrupted
     /// operation's locks, and it must not report success for objects that the rollback could still delete.
-    pub(crate) fn of(command: &Command) -> Self {
+    pub(crate) fn from_command(command: &Command) -> Self {
         let Command::Static(command) = command else { return Self::UNCONFIRMED };
         let is_confirmed = match command {
             Static::Cancel(cancel) if cancel.yes => {

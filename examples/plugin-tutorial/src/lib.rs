@@ -38,17 +38,18 @@ impl ResourcePlugin for NotesPlugin {
     }
 
     async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
-        let made = Store::of(&request.resource_type, request.target_config.expose()).and_then(|store| {
-            let note = Note::declared(request.properties.expose())?;
-            store.create(&note)?;
-            Ok(note)
-        });
+        let made =
+            Store::from_target(&request.resource_type, request.target_config.expose()).and_then(|store| {
+                let note = Note::declared(request.properties.expose())?;
+                store.create(&note)?;
+                Ok(note)
+            });
         Ok(progress(Operation::Create, made))
     }
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
-        let found = Store::of(&resource_type, target_config.expose())
+        let found = Store::from_target(&resource_type, target_config.expose())
             .and_then(|store| store.read(native_id.as_str()));
         Ok(match found {
             Ok(Some(note)) => ReadResult::present(resource_type, native_id, note.shown()),
@@ -58,17 +59,18 @@ impl ResourcePlugin for NotesPlugin {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let changed = Store::of(&request.resource_type, request.target_config.expose()).and_then(|store| {
-            let note = Note::declared(request.desired_properties.expose())?;
-            store.update(request.native_id.as_str(), &note)?;
-            Ok(note)
-        });
+        let changed =
+            Store::from_target(&request.resource_type, request.target_config.expose()).and_then(|store| {
+                let note = Note::declared(request.desired_properties.expose())?;
+                store.update(request.native_id.as_str(), &note)?;
+                Ok(note)
+            });
         Ok(progress(Operation::Update, changed))
     }
 
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let DeleteRequest { resource_type, native_id, target_config } = request;
-        let deleted = Store::of(&resource_type, target_config.expose())
+        let deleted = Store::from_target(&resource_type, target_config.expose())
             .and_then(|store| store.delete(native_id.as_str()));
         Ok(match deleted {
             Ok(()) => ProgressResult::deleted(native_id),
@@ -78,7 +80,9 @@ impl ResourcePlugin for NotesPlugin {
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let ListRequest { resource_type, target_config, page_token, page_size, .. } = request;
-        let names = match Store::of(&resource_type, target_config.expose()).and_then(|store| store.names()) {
+        let names = match Store::from_target(&resource_type, target_config.expose())
+            .and_then(|store| store.names())
+        {
             Ok(names) => names,
             Err(Refusal { code, message }) => return Ok(ListResult::failure(code, message)),
         };

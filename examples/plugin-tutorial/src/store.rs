@@ -43,7 +43,7 @@ pub(crate) struct Store {
 impl Store {
     /// The store of a target. A target that isn't there is an error: it must not look as if all its notes
     /// were gone.
-    pub(crate) fn of(type_name: &TypeName, target_config: &Json) -> Result<Self, Refusal> {
+    pub(crate) fn from_target(type_name: &TypeName, target_config: &Json) -> Result<Self, Refusal> {
         if type_name.as_str() != TYPE {
             return Err(Refusal::invalid(format!("there is no type `{type_name}` here")));
         }

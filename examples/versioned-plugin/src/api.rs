@@ -38,7 +38,7 @@ pub static SUPPORTED: [Api; 3] = [
 
 impl Api {
     /// The version that a target speaks: the one it says, or else the highest.
-    pub(crate) fn of(target_config: &Json) -> Result<&'static Self, String> {
+    pub(crate) fn from_target(target_config: &Json) -> Result<&'static Self, String> {
         let [.., highest] = &SUPPORTED;
         let said = target_config["ApiVersion"].as_str().unwrap_or(highest.version);
         SUPPORTED

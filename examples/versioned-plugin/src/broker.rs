@@ -34,14 +34,14 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
-    pub(crate) fn of(type_name: &TypeName, target_config: &Json) -> Result<Self, Refusal> {
+    pub(crate) fn from_target(type_name: &TypeName, target_config: &Json) -> Result<Self, Refusal> {
         if type_name.as_str() != QUEUE {
             return Err(invalid(format!("there is no type `{type_name}` here")));
         }
         let directory = target_config["Directory"].as_str().map(PathBuf::from).filter(|path| path.is_dir());
         let directory =
             directory.ok_or_else(|| invalid("`Directory` must name a directory that is there"))?;
-        Ok(Self { directory, api: Api::of(target_config).map_err(invalid)? })
+        Ok(Self { directory, api: Api::from_target(target_config).map_err(invalid)? })
     }
 
     /// Creates a queue, or changes the one that exists; answers its id.

@@ -42,7 +42,7 @@ impl ResourcePlugin for QueuesPlugin {
     }
 
     async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
-        let broker = Broker::of(&request.resource_type, request.target_config.expose());
+        let broker = Broker::from_target(&request.resource_type, request.target_config.expose());
         let queue = request.properties.expose();
         Ok(progress(Operation::Create, broker.and_then(|broker| broker.put(queue, None)), queue))
     }
@@ -50,7 +50,7 @@ impl ResourcePlugin for QueuesPlugin {
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
         Ok(
-            match Broker::of(&resource_type, target_config.expose())
+            match Broker::from_target(&resource_type, target_config.expose())
                 .and_then(|broker| broker.read(&native_id))
             {
                 Ok(Some(queue)) => ReadResult::present(resource_type, native_id, queue),
@@ -61,7 +61,7 @@ impl ResourcePlugin for QueuesPlugin {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let broker = Broker::of(&request.resource_type, request.target_config.expose());
+        let broker = Broker::from_target(&request.resource_type, request.target_config.expose());
         let queue = request.desired_properties.expose();
         Ok(progress(
             Operation::Update,
@@ -73,7 +73,7 @@ impl ResourcePlugin for QueuesPlugin {
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let DeleteRequest { resource_type, native_id, target_config } = request;
         Ok(
-            match Broker::of(&resource_type, target_config.expose())
+            match Broker::from_target(&resource_type, target_config.expose())
                 .and_then(|broker| broker.delete(&native_id))
             {
                 Ok(()) => ProgressResult::deleted(native_id),
@@ -84,7 +84,8 @@ impl ResourcePlugin for QueuesPlugin {
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let ListRequest { resource_type, target_config, page_token, page_size, .. } = request;
-        let mut ids = match Broker::of(&resource_type, target_config.expose()).and_then(|broker| broker.ids())
+        let mut ids = match Broker::from_target(&resource_type, target_config.expose())
+            .and_then(|broker| broker.ids())
         {
             Ok(ids) => ids,
             Err(Refusal(code, message)) => return Ok(ListResult::failure(code, message)),

@@ -6,7 +6,7 @@ use serde_json::json;
 
 #[test]
 fn checklist_4_the_version_is_resolved_at_run_time_and_checked_before_a_call() {
-    let api = |version: Option<&str>| Api::of(&json!({ "ApiVersion": version }));
+    let api = |version: Option<&str>| Api::from_target(&json!({ "ApiVersion": version }));
     assert_eq!(api(None).unwrap().version, "v1.10");
     assert_eq!(api(Some("v1.11")).unwrap_err(), "this plugin does not speak v1.11");
     let preflight =

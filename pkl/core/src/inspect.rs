@@ -80,7 +80,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
             let object = heap.object(*id);
             // A body that has failed, or has added nothing, leaves an object without slots behind.
             let has_own_slots =
-                object.slots != 0 && !(object.is_prototype() || object.is_view() || object.is_hollow());
+                object.slots != 0 && !(object.is_prototype() || object.is_view() || object.is_unfilled());
             object.is_module() || has_own_slots && seen.insert((object.class, object.body.map(from_ref)))
         };
         heap.object_ids().filter(is_distinct).map(|id| Handle(Value::Object(id))).collect()

@@ -191,7 +191,7 @@ impl Store {
     /// Parses a module and builds its outline. On a syntax error, the partial result comes with the first diagnostic.
     fn parsed_source(&self, uri: &str, text: Arc<str>) -> Result<Source, Box<Unsound>> {
         let (Parsed { ast, root, .. }, diagnostics) = self.parse(uri, &text);
-        let outline = Outline::of(&ast, root, &self.interner);
+        let outline = Outline::from_ast(&ast, root, &self.interner);
         let source = Source { uri: uri.into(), text, outline, syntax: Syntax::new(ast, root) };
         match diagnostics.into_iter().next() {
             Some(first) => Err(Box::new(Unsound { source, first })),

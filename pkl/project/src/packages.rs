@@ -182,7 +182,7 @@ impl Packages {
     /// It was published with other contents, or that can't be found out.
     pub fn check_published(&self, artifacts: &Artifacts) -> Result<(), PublishError> {
         let published = match self.client.get(&artifacts.id.metadata_url(), LONGEST_METADATA) {
-            Ok(bytes) => Sha256::of(&bytes),
+            Ok(bytes) => Sha256::digest(&bytes),
             Err(error) if error.is_not_found() => return Ok(()),
             Err(error) => return Err(Box::new(PackageError::Fetch(error)).into()),
         };
@@ -270,7 +270,7 @@ impl Packages {
         let cached = self.read_cached(id, Part::Metadata, LONGEST_METADATA)?;
         let replaces = cached.is_some();
         if let Some(bytes) = cached
-            && let hash = Sha256::of(&bytes)
+            && let hash = Sha256::digest(&bytes)
             && expected.is_none_or(|expected| *expected == hash)
             && let Ok(metadata) = Metadata::parse(&bytes)
         {
@@ -283,7 +283,7 @@ impl Packages {
         }
         let url = id.metadata_url();
         let bytes = self.client.get(&url, LONGEST_METADATA)?;
-        let hash = Sha256::of(&bytes);
+        let hash = Sha256::digest(&bytes);
         check_metadata(id, &hash, expected)?;
         let metadata = Metadata::parse(&bytes).map_err(|reason| PackageError::Metadata {
             id: id.clone(),
@@ -299,14 +299,14 @@ impl Packages {
         let cached = self.read_cached(id, Part::Archive, LARGEST_ARCHIVE)?;
         let was_there = cached.is_some();
         if let Some(bytes) = cached
-            && Sha256::of(&bytes) == *expected
+            && Sha256::digest(&bytes) == *expected
             && let Ok(archive) = Archive::open(bytes.into())
         {
             return Ok(archive);
         }
         let url = &metadata.package_zip_url;
         let bytes: Arc<[u8]> = self.client.get(url, LARGEST_ARCHIVE)?.into();
-        let computed = Sha256::of(&bytes);
+        let computed = Sha256::digest(&bytes);
         if computed != *expected {
             let id = id.clone();
             let url = url.clone();
@@ -394,8 +394,8 @@ mod tests {
         let id = PackageUri::parse("package://example.com/birds@1.0.0").unwrap().id;
         let contents = Arc::new(MemoryContents::default());
         let package = Arc::new(Package { dependencies: IndexMap::new(), contents, mirrored: false });
-        let hash = Sha256::of(b"birds");
-        let other = Sha256::of(b"fish");
+        let hash = Sha256::digest(b"birds");
+        let other = Sha256::digest(b"fish");
         let packages = Packages::new(Arc::new(Offline), None);
         let loaded = |hash: Option<&Sha256>| Loaded { package: Arc::clone(&package), hash: hash.cloned() };
         packages.loaded.lock().insert(id.clone(), loaded(Some(&hash)));

@@ -239,7 +239,7 @@ fn artifacts(
         inside::check(root, path, bytes)?;
     }
     let archive = pack(files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice())))?;
-    let archive_checksum = Sha256::of(&archive);
+    let archive_checksum = Sha256::digest(&archive);
     let metadata = Metadata {
         name: package.name.clone(),
         package_uri: id.to_string(),
@@ -258,7 +258,7 @@ fn artifacts(
         annotations: project.annotations.clone(),
     }
     .to_json();
-    let metadata_checksum = Sha256::of(metadata.as_bytes());
+    let metadata_checksum = Sha256::digest(metadata.as_bytes());
     let name = package.name.clone();
     let version = package.version.clone();
     Ok(Artifacts { id: id.clone(), name, version, archive, archive_checksum, metadata, metadata_checksum })

@@ -186,7 +186,10 @@ mod tests {
             let dependency =
                 |short: &&str| (name(short), Dependency { uri: uri(short).id.to_string(), checksums: None });
             let dependencies = needs.iter().map(dependency).collect();
-            Ok(Some(PackageSummary { dependencies, checksum: Sha256::of(package.id.to_string().as_bytes()) }))
+            Ok(Some(PackageSummary {
+                dependencies,
+                checksum: Sha256::digest(package.id.to_string().as_bytes()),
+            }))
         }
     }
 

@@ -260,7 +260,7 @@ impl fmt::Display for CanonicalId {
 
 impl Sha256 {
     /// The hash of these bytes.
-    pub fn of(bytes: &[u8]) -> Self {
+    pub fn digest(bytes: &[u8]) -> Self {
         use sha2::Digest as _;
         let mut text = String::with_capacity(64);
         for byte in sha2::Sha256::digest(bytes) {

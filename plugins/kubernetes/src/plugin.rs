@@ -9,7 +9,7 @@ use crate::capabilities::CAPABILITIES;
 use crate::connection::{Connections, Servers, Session};
 use crate::failure::{Cause, Failure};
 use crate::helm::phase;
-use crate::helm::situation::{CONTENTS, OUTLINE, VALUES};
+use crate::helm::render_context::{CONTENTS, OUTLINE, VALUES};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::{
@@ -436,7 +436,7 @@ impl ResourcePlugin for KubernetesPlugin {
                 // `Null`: the phase has no successor.
                 return calls::helm::delete(&session, context, &request, &Json::Null).await;
             }
-            let left = if let Some(used) = NamespaceUse::of(&request.resource_type, &request.native_id) {
+            let left = if let Some(used) = NamespaceUse::from_id(&request.resource_type, &request.native_id) {
                 namespaces::delete(&self.open(context, &request.target_config).await?, &used).await?
             } else {
                 let identity = Identity::parse(Type::named(&request.resource_type)?, &request.native_id)?;
@@ -469,7 +469,7 @@ impl ResourcePlugin for KubernetesPlugin {
         request: DeleteReplacedRequest,
     ) -> Result<ProgressResult, PluginError> {
         let DeleteReplacedRequest { delete, prior_properties, desired_properties, .. } = &request;
-        if NamespaceUse::of(&delete.resource_type, &delete.native_id).is_some() {
+        if NamespaceUse::from_id(&delete.resource_type, &delete.native_id).is_some() {
             return self.delete(context, delete.clone()).await;
         }
         let deleted = async {

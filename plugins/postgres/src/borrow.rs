@@ -9,7 +9,7 @@ use formwork_model::Json;
 
 /// Borrows those of these roles that the target's user lacks and may grant itself, until the transaction ends.
 pub(crate) async fn roles(session: &Session, oids: &[u32]) -> Result<(), Failure> {
-    session.add_loans(grant(session, oids).await?);
+    session.add_revocations(grant(session, oids).await?);
     Ok(())
 }
 
@@ -51,7 +51,7 @@ pub(crate) async fn involved(session: &Session, models: &[&Json]) -> Result<Vec<
 /// Grants the target's user `CONNECT` on a database if only a borrowed role lets it connect. No later call could reach
 /// the database otherwise, since a role can only be borrowed after connecting.
 pub(crate) async fn keep_access(session: &Session, database: &Name) -> Result<(), Failure> {
-    if !session.has_loans() {
+    if !session.has_revocations() {
         return Ok(());
     }
     let direct = "SELECT FROM pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba))) AS a \

@@ -105,7 +105,7 @@ impl From<tokio_postgres::Error> for Failure {
             return Self::Refused { code: code_of(db_error), message: full_message(db_error), cause };
         }
         // The error is the client's own. If TLS has failed, add advice on the target's settings.
-        let cause = match Rejection::of(&error) {
+        let cause = match Rejection::from_error(&error) {
             Some(rejection) if rejection.has_clear_cause() => {
                 format!("{}. {}", innermost(&error), crate::tls::advice(rejection))
             }

@@ -10,14 +10,14 @@ use percent_encoding::{percent_decode_str, percent_encode_byte};
 pub(crate) struct Id(pub(crate) Vec<String>);
 
 impl Id {
-    pub(crate) fn of<const N: usize>(parts: [&str; N]) -> Self {
+    pub(crate) fn from_parts<const N: usize>(parts: [&str; N]) -> Self {
         Self(parts.map(str::to_owned).to_vec())
     }
 
     /// Reads an id of so many parts.
     pub(crate) fn parse(id: &NativeId, parts: usize) -> Result<Self, Failure> {
         if parts == 1 {
-            return Ok(Self::of([id.as_str()]));
+            return Ok(Self::from_parts([id.as_str()]));
         }
         let found: Option<Vec<_>> = id.as_str().split('/').map(decode).collect();
         match found {
@@ -68,12 +68,12 @@ mod tests {
 
     #[test]
     fn ids_come_back_as_they_were() {
-        let id = Id::of(["shop", "a/b%c", "f", "integer, \"Zürich\""]);
+        let id = Id::from_parts(["shop", "a/b%c", "f", "integer, \"Zürich\""]);
         assert_eq!(id.native().as_str(), "shop/a%2Fb%25c/f/integer%2C%20%22Zürich%22");
         assert_eq!(Id::parse(&id.native(), 4), Ok(id));
-        let role = Id::of(["a/b %41"]);
+        let role = Id::from_parts(["a/b %41"]);
         assert_eq!((role.native().as_str(), Id::parse(&role.native(), 1)), ("a/b %41", Ok(role.clone())));
-        let with_nothing = Id::of(["d", "", "x"]);
+        let with_nothing = Id::from_parts(["d", "", "x"]);
         assert_eq!(Id::parse(&with_nothing.native(), 3), Ok(with_nothing));
     }
 

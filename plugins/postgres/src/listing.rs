@@ -23,7 +23,7 @@ pub(crate) struct Page<'a> {
 
 impl<'a> Page<'a> {
     /// Reads a list request. Its page token is the last id of the previous page.
-    pub(crate) fn of(kind: &dyn Kind, request: &'a ListRequest) -> Result<Self, Failure> {
+    pub(crate) fn from_request(kind: &dyn Kind, request: &'a ListRequest) -> Result<Self, Failure> {
         let token = request.page_token.as_deref();
         let parameter = |name: &str| request.list_parameters.get(name).and_then(Json::as_str);
         Ok(Self {

@@ -126,7 +126,7 @@ impl PostgresPlugin {
         let effects = EffectTracker::default();
         let mut settings = config.expose().clone();
         let undo = settings.as_object_mut().and_then(|members| members.shift_remove(UNDO));
-        let pool = self.pools.of(Target::parse(&Secret::new(settings))?)?;
+        let pool = self.pools.get_or_create(Target::parse(&Secret::new(settings))?)?;
         let made = Call {
             pool,
             deadline: Instant::now() + left,
@@ -342,7 +342,7 @@ impl ResourcePlugin for PostgresPlugin {
                 return Ok(unsupported::list(&call, request).await?);
             }
             let kind = kind(request.resource_type.as_str())?;
-            let page = Page::of(kind, request)?;
+            let page = Page::from_request(kind, request)?;
             let ids = listing::list(&call, kind, &page).await?;
             let is_full = ids.len() >= usize::try_from(page.size).unwrap_or(usize::MAX);
             let native_ids: Vec<_> = ids.iter().map(Id::native).collect();

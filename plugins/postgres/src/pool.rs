@@ -90,7 +90,7 @@ struct IdleConnection {
 
 impl Pools {
     /// The pool of a target, made if there is none.
-    pub(crate) fn of(&self, target: Target) -> Result<Arc<Pool>, Failure> {
+    pub(crate) fn get_or_create(&self, target: Target) -> Result<Arc<Pool>, Failure> {
         let mut pools = self.0.lock();
         if let Some(pool) = pools.get(&target.key) {
             return Ok(pool.clone());
@@ -99,7 +99,7 @@ impl Pools {
             // Drop the pools that no call is using.
             pools.retain(|_, pool| Arc::strong_count(pool) > 1);
         }
-        let tls = crate::tls::of(&target)?;
+        let tls = crate::tls::settings(&target)?;
         let key = target.key.clone();
         let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let idle = Mutex::default();

@@ -1,6 +1,6 @@
 //! The connection and the transaction of one call.
 //!
-//! A borrowed role is one that the target's user has granted itself for this transaction. A loan is the statement
+//! A borrowed role is one that the target's user has granted itself for this transaction. A revocation is the statement
 //! that revokes it again.
 
 use crate::failure::{Failure, is_lost};
@@ -97,7 +97,7 @@ pub(crate) struct Session {
     pub(crate) server: ServerFacts,
     limits: Limits,
     /// The statements that give back borrowed roles before the transaction commits.
-    loans: Mutex<Vec<String>>,
+    revocations: Mutex<Vec<String>>,
 }
 
 impl Session {
@@ -118,7 +118,7 @@ impl Session {
             permit,
             server,
             limits,
-            loans: Mutex::default(),
+            revocations: Mutex::default(),
         }
     }
 
@@ -173,7 +173,7 @@ impl Session {
     /// Rolls back, and begins the next transaction.
     pub(crate) async fn restart(&self) -> Result<(), Failure> {
         self.client().batch_execute("ROLLBACK").await?;
-        self.take_loans();
+        self.take_revocations();
         Ok(self.begin().await?)
     }
 
@@ -186,23 +186,23 @@ impl Session {
     }
 
     /// Notes the statements that give back borrowed roles.
-    pub(crate) fn add_loans(&self, statements: Vec<String>) {
-        self.loans.lock().extend(statements);
+    pub(crate) fn add_revocations(&self, statements: Vec<String>) {
+        self.revocations.lock().extend(statements);
     }
 
     /// Whether the transaction has borrowed a role.
-    pub(crate) fn has_loans(&self) -> bool {
-        !self.loans.lock().is_empty()
+    pub(crate) fn has_revocations(&self) -> bool {
+        !self.revocations.lock().is_empty()
     }
 
     /// Removes and returns the statements that give back borrowed roles.
-    fn take_loans(&self) -> Vec<String> {
-        std::mem::take(&mut self.loans.lock())
+    fn take_revocations(&self) -> Vec<String> {
+        std::mem::take(&mut self.revocations.lock())
     }
 
     /// Gives back borrowed roles.
     pub(crate) async fn return_borrowed_roles(&self) -> Result<(), Failure> {
-        for statement in self.take_loans().iter().rev() {
+        for statement in self.take_revocations().iter().rev() {
             self.run(statement).await?;
         }
         Ok(())
@@ -234,7 +234,7 @@ impl Session {
         }
         self.begin().await?;
         // The first commit has made the borrowed roles lasting, so their return is committed at once too.
-        if self.has_loans() {
+        if self.has_revocations() {
             self.return_borrowed_roles().await?;
             self.run_lasting("COMMIT").await?;
             self.begin().await?;

@@ -5,7 +5,7 @@ use crate::target::{Target, TlsMode};
 use formwork_libpq::{Authorities, Rejection, Tls, TlsError, TlsOptions, Trust};
 
 /// The TLS settings of a target; unused if its mode is `disable`.
-pub(crate) fn of(target: &Target) -> Result<Tls, Failure> {
+pub(crate) fn settings(target: &Target) -> Result<Tls, Failure> {
     let trust = matches!(target.tls, TlsMode::VerifyCa | TlsMode::VerifyFull).then(|| Trust {
         authorities: target.authority.clone().map_or(Authorities::System, Authorities::Pem),
         checks_name: target.tls == TlsMode::VerifyFull,

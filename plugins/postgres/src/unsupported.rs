@@ -73,7 +73,7 @@ async fn add_database(
         if schema != last_schema {
             last_schema = schema.as_str();
             // An object belongs to a managed service if a table in its place would.
-            is_skipped = is_system(&session, "Table", &Id::of([database, last_schema])).await?;
+            is_skipped = is_system(&session, "Table", &Id::from_parts([database, last_schema])).await?;
         }
         if !is_skipped {
             by_kind.entry(kind.clone()).or_default().push(format!("{database}.{schema}.{name}"));

@@ -6,9 +6,9 @@ use crate::naming::{DEPENDS_ON_KEY, LIFECYCLE_KEY};
 use crate::object::Notes;
 use crate::secrets::Secrets;
 use crate::value::config::from_declaration;
+use crate::value::dummy_values::with_dummy_values;
 use crate::value::ignore::Ignored;
 use crate::value::paths::SecretPatterns;
-use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, msgpack};
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyProblem;
@@ -44,11 +44,11 @@ impl CheckedDeclaration {
         let encoded = msgpack::encode(&config, &kind.value_type);
         // Only the names of the missing write-only values are needed here, not the completed configuration.
         let mut missing = Vec::new();
-        with_stand_ins(block, &config, &mut missing);
+        with_dummy_values(block, &config, &mut missing);
         Ok(Self {
             lacks_write_only: !missing.is_empty(),
             ignored: ignored(kind, properties)?,
-            hidden: SecretPatterns::of(secret_paths),
+            hidden: SecretPatterns::from_paths(secret_paths),
             traced: traced(properties, secret_paths),
             digest: hex(&Sha256::digest(&encoded)),
             size: encoded.len(),

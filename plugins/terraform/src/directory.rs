@@ -58,7 +58,7 @@ pub(crate) fn project_id(root: &Path) -> Option<String> {
 impl Directory {
     /// Describes a directory. Its root is the checkout that the path names, or else the nearest enclosing project or
     /// repository.
-    pub(crate) fn of(path: &Path) -> Self {
+    pub(crate) fn from_path(path: &Path) -> Self {
         let real = |path: &Path| fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let project = path.to_str().and_then(|text| text.split_once(END_OF_CHECKOUT));
         let project = project.map(|(project, _)| real(Path::new(project)));
@@ -172,7 +172,7 @@ mod tests {
         let top = tempfile::tempdir().expect("a directory");
         let made = std::process::Command::new("mkfifo").arg(top.path().join(PROJECT_FILE)).status();
         assert!(made.expect("it runs").success());
-        assert_eq!(Directory::of(top.path()).project, None);
+        assert_eq!(Directory::from_path(top.path()).project, None);
     }
 
     #[test]
@@ -184,7 +184,7 @@ mod tests {
                 .expect("written");
         }
         let file = top.path().join("first/f");
-        let at = |name: &str| Directory::of(&top.path().join(name));
+        let at = |name: &str| Directory::from_path(&top.path().join(name));
         fs::write(&file, "").expect("written");
         let is_refused = |name: &str, path: &str| {
             let objects = [("local_file.f".to_owned(), json!({ "filename": path }))].into();
@@ -211,7 +211,7 @@ mod tests {
                 .expect("written");
         }
         fs::write(top.path().join("first/files/f"), "").expect("written");
-        let at = |name: &str| Directory::of(&top.path().join(name).join("project/./../files"));
+        let at = |name: &str| Directory::from_path(&top.path().join(name).join("project/./../files"));
         let objects = [("local_file.f".to_owned(), json!({ "filename": "f" }))].into();
         assert_eq!(
             ["clone", "other"].map(|name| at(name).check_since(&at("first"), &objects).is_ok()),

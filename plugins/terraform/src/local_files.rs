@@ -85,7 +85,8 @@ pub(crate) fn remains(
     prior: &Json,
 ) -> Option<Json> {
     let file = path_of(provider_type, &stored.state)?;
-    if stored.directory.as_ref().is_some_and(|before| Directory::of(directory).never_had(file, before)) {
+    if stored.directory.as_ref().is_some_and(|before| Directory::from_path(directory).never_had(file, before))
+    {
         return Some(json!({ REMAINS: true, UNWRITTEN: true }));
     }
     let path = directory.join(file);
@@ -94,8 +95,10 @@ pub(crate) fn remains(
     let is_inside = path.canonicalize().ok()?.starts_with(directory.canonicalize().ok()?);
     let bytes = std::fs::read(path).ok()?;
     let encoded = BASE64_STANDARD.encode(&bytes);
-    let may_be_stale =
-        stored.directory.as_ref().is_none_or(|before| Directory::of(directory).has_own_copy(file, before));
+    let may_be_stale = stored
+        .directory
+        .as_ref()
+        .is_none_or(|before| Directory::from_path(directory).has_own_copy(file, before));
     let mut remains = json!({ REMAINS: true, MAY_BE_STALE: may_be_stale });
     for (name, value) in
         [("content", &bytes[..]), ("sensitive_content", &bytes), ("content_base64", encoded.as_bytes())]

@@ -123,7 +123,7 @@ impl StoredObject {
             identity: identity_json(&kind.schema, &object.identity),
             identity_version: kind.schema.identity.as_ref().map_or(0, |identity| identity.version),
             notes: object.notes.clone(),
-            directory: is_file.then(|| Directory::of(directory)),
+            directory: is_file.then(|| Directory::from_path(directory)),
         }
     }
 
@@ -133,7 +133,7 @@ impl StoredObject {
             return Ok(());
         };
         let files = [(path.to_owned(), serde_json::json!({ FILENAME: path }))].into();
-        Directory::of(directory).check_since(before, &files)
+        Directory::from_path(directory).check_since(before, &files)
     }
 
     /// Parses private bytes. Fails if they have another format.
@@ -219,7 +219,7 @@ pub(crate) enum ImportKey {
 
 impl ImportKey {
     /// An identity if the type has one and the id is a JSON object; otherwise the id without Formwork's unique suffix.
-    pub(crate) fn of(schema: &TypeSchema, native_id: &str) -> Self {
+    pub(crate) fn from_native_id(schema: &TypeSchema, native_id: &str) -> Self {
         if let (Some(_), Ok(identity @ Json::Object(_))) = (&schema.identity, serde_json::from_str(native_id))
         {
             return Self::Identity(identity);

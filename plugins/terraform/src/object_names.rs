@@ -19,7 +19,7 @@ pub(crate) struct ObjectName<'a> {
 
 /// The one spelling of all types that manage the same objects.
 pub(crate) fn usual_type(provider_type: &str) -> Cow<'_, str> {
-    if let Some(synonym) = FACTS.synonyms.of(provider_type) {
+    if let Some(synonym) = FACTS.synonyms.for_type(provider_type) {
         return Cow::Borrowed(&synonym.usual);
     }
     for entry in FACTS.renamed_prefixes.entries() {
@@ -43,7 +43,7 @@ pub(crate) fn usual_type(provider_type: &str) -> Cow<'_, str> {
 /// The names of the objects that a resource with these attributes has. A name with an unknown part is left out.
 pub(crate) fn names<'a>(provider_type: &str, attributes: &'a Json) -> Vec<ObjectName<'a>> {
     let text = |name: &str| attributes[name].as_str().filter(|text| !text.is_empty());
-    if let Some(links) = FACTS.link_lists.of(provider_type) {
+    if let Some(links) = FACTS.link_lists.for_type(provider_type) {
         let mut all = Vec::new();
         let Some(shared) = text(&links.shared) else { return all };
         for list in &links.lists {
@@ -55,7 +55,7 @@ pub(crate) fn names<'a>(provider_type: &str, attributes: &'a Json) -> Vec<Object
         return all;
     }
     let kind = usual_type(provider_type);
-    let Some(naming) = FACTS.names.of(&kind) else { return Vec::new() };
+    let Some(naming) = FACTS.names.for_type(&kind) else { return Vec::new() };
     let parts: Option<Vec<_>> =
         naming.attributes.iter().map(|name| Some((name.as_str(), text(name)?))).collect();
     Vec::from_iter(parts.map(|parts| ObjectName { kind: kind.into_owned(), parts }))

@@ -120,7 +120,7 @@ pub fn kept_seeds() -> Vec<u64> {
 
 impl Sequence {
     /// The sequence of a seed.
-    pub fn of(seed: u64) -> Self {
+    pub fn from_seed(seed: u64) -> Self {
         let mut dice = Dice::new(seed);
         let agent = dice.chance(75);
         let stacks = 1 + dice.small(STACKS);

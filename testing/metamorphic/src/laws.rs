@@ -23,10 +23,10 @@ struct After {
 }
 
 impl After {
-    fn of(world: &mut World<'_>, declaration: &Declaration) -> Result<Self, Violation> {
+    fn from_declaration(world: &mut World<'_>, declaration: &Declaration) -> Result<Self, Violation> {
         let ledger = ledger(world, declaration)?;
         let (state, _) = world.look()?;
-        Ok(Self { truth: Truth::of(state), ledger })
+        Ok(Self { truth: Truth::from_state(state), ledger })
     }
 }
 
@@ -37,16 +37,16 @@ impl After {
 pub(crate) fn hold(stage: &Stage, pair: &Pair) -> Result<(), Violation> {
     let mut over = World::new(stage)?;
     applied(&mut over, &pair.first)?;
-    let before = After::of(&mut over, &pair.first)?;
+    let before = After::from_declaration(&mut over, &pair.first)?;
     permuted(&over, &pair.second, pair.seed)?;
     let plan = applied(&mut over, &pair.second)?;
-    let after = After::of(&mut over, &pair.second)?;
+    let after = After::from_declaration(&mut over, &pair.second)?;
 
     let mut fresh = World::new(stage)?;
     let made = applied(&mut fresh, &pair.second)?;
     let from = fresh.look()?.1.len();
     ordered(&mut fresh, &pair.second)?;
-    let alone = After::of(&mut fresh, &pair.second)?;
+    let alone = After::from_declaration(&mut fresh, &pair.second)?;
     let expected = kept(&alone.truth, &before.truth, &after.truth, pair);
     let law = "applying one forma and then another comes to the same as applying the other";
     same(law, &after.truth.objects, &expected)?;
@@ -303,7 +303,7 @@ fn interrupted(stage: &Stage, pair: &Pair, plan: &Plan, after: &After) -> Result
         Ended::Idle | Ended::Well => {}
     }
     idle(&mut world, &forma)?;
-    let resumed = After::of(&mut world, &pair.second)?;
+    let resumed = After::from_declaration(&mut world, &pair.second)?;
     same(LAW, &resumed.truth.objects, &after.truth.objects)?;
     same(LAW, &resumed.ledger, &after.ledger)
 }

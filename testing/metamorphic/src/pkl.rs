@@ -41,7 +41,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    pub(crate) fn of(it: &Declared) -> Self {
+    pub(crate) fn from_declared(it: &Declared) -> Self {
         Self {
             label: it.label(),
             alias: it.renamed.then(|| it.key.label()),
@@ -70,8 +70,11 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
         Shuffle::Everything(seed) => Some(Chance::new(seed)),
         Shuffle::Nothing | Shuffle::Listing(_) => None,
     };
-    let addresses =
-        declaration.resources.iter().map(|resource| (resource.key, Address::of(resource))).collect();
+    let addresses = declaration
+        .resources
+        .iter()
+        .map(|resource| (resource.key, Address::from_declared(resource)))
+        .collect();
     let mut writer = Writer { site, addresses: &addresses, order };
     let places = (0..PLACES).zip(declaration.tokens);
     let mut defined: Vec<String> = places.flat_map(|(place, token)| writer.place(place, token)).collect();

@@ -61,7 +61,7 @@ impl Stage {
         let evaluator = formwork_forma::library::add_to(builder).build();
         let package = SchemaPackage { directory, formae: "formae:/".to_owned() };
         let described = extract::describe(&evaluator, &package).map_err(StageError::Schema)?;
-        Ok(Self { evaluator, drafts, catalog: Arc::new(FakeTypes::of(described)), lives })
+        Ok(Self { evaluator, drafts, catalog: Arc::new(FakeTypes::from_descriptor(described)), lives })
     }
 
     /// A forma as `control` is given it: evaluated, and sent as JSON.
@@ -118,7 +118,7 @@ struct FakeTypes {
 }
 
 impl FakeTypes {
-    fn of(described: PackageDescriptor) -> Self {
+    fn from_descriptor(described: PackageDescriptor) -> Self {
         let configs = described.configs.into_iter().flat_map(|config| config.schema.hints);
         let mutable = configs.filter(|(_, hint)| !hint.create_only).map(|(key, _)| key).collect();
         let rules = |descriptor: extract::ResourceDescriptor| {

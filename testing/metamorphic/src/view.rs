@@ -18,7 +18,7 @@ pub(crate) struct Truth {
 }
 
 impl Truth {
-    pub(crate) fn of(state: &State) -> Self {
+    pub(crate) fn from_state(state: &State) -> Self {
         let place = |object: &formwork_plugin_fake_cloud::Object| {
             let name = object.properties.get("name").and_then(Json::as_str).unwrap_or_default();
             (object.type_name.clone(), name.to_owned())

@@ -43,7 +43,7 @@ impl Backend {
     }
 
     /// The backend of a type.
-    pub fn of(type_name: &TypeName) -> Option<Self> {
+    pub fn from_type_name(type_name: &TypeName) -> Option<Self> {
         Self::ALL.into_iter().find(|backend| backend.name() == type_name.as_str())
     }
 

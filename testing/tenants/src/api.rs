@@ -26,7 +26,7 @@ impl Call {
         Self { route: route.to_owned(), ..Self::default() }
     }
 
-    pub(crate) fn of(mut self, id: &str) -> Self {
+    pub(crate) fn with_id(mut self, id: &str) -> Self {
         self.ids.push(id.to_owned());
         self
     }
@@ -150,12 +150,12 @@ impl Api<'_> {
 
     /// Waits for the end of a command, and returns its status and the text of its events.
     pub(crate) fn follow(&self, token: &str, command: &str) -> Result<(Reply, String), Error> {
-        let line = self.line(&Call::to("listOperationEvents").of(command))?;
+        let line = self.line(&Call::to("listOperationEvents").with_id(command))?;
         let events = exchange(&self.address, &line, token, "Accept: text/event-stream\r\n", "")?;
         if !events.text.contains("event: end") {
             return Err(format!("the events of {command} were not read to their end: {}", events.text).into());
         }
-        Ok((self.send(token, &Call::to("getCommandStatus").of(command))?, events.text))
+        Ok((self.send(token, &Call::to("getCommandStatus").with_id(command))?, events.text))
     }
 
     /// The error of an accepted request: the one that its preview foresees, or that its operation ends with.
@@ -192,7 +192,7 @@ impl Api<'_> {
             "listApprovalRequirements",
         ];
         let mut records = BTreeMap::new();
-        for call in lists.map(Call::to).into_iter().chain([Call::to("getFormation").of(formation)]) {
+        for call in lists.map(Call::to).into_iter().chain([Call::to("getFormation").with_id(formation)]) {
             let json = self.complete(token, &call)?.json;
             for mut item in json.as_array().cloned().unwrap_or_else(|| vec![json]) {
                 // A sync that a caller may ask for records that a target has answered.

@@ -95,7 +95,7 @@ impl Turn<'_> {
 
         self.tell("\n# The developer removes all that the seed made".to_owned());
         for id in std::mem::take(&mut self.formations) {
-            self.prepare(&Call::to("deleteFormation").of(&id))?;
+            self.prepare(&Call::to("deleteFormation").with_id(&id))?;
         }
         for stack in std::mem::take(&mut self.guests) {
             let query = format!("stack:{stack}");

@@ -122,7 +122,7 @@ pub struct PlanOverrides {
     pub draw_reason: Option<Arc<str>>,
     /// For a generator that draws, values like its new ones, by the names of its outputs. Providers plan with them, and no
     /// object gets them.
-    pub stand_in: Option<crate::Secret<crate::Json>>,
+    pub dummy_value: Option<crate::Secret<crate::Json>>,
     /// Whether its object only stores secrets for others to read. It gets a new generated value after the objects that check it.
     pub publishes: bool,
 }

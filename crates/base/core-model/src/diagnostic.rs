@@ -96,7 +96,7 @@ impl Diagnostic {
     /// Sets the resource and the source location to those of a step.
     #[must_use]
     pub fn at_step(self, step: &Step) -> Self {
-        self.about(Subject::of(step)).at(step.place.clone())
+        self.about(Subject::from_step(step)).at(step.place.clone())
     }
 
     /// Sets the suggested fix.
@@ -296,7 +296,7 @@ pub enum Subject {
 
 impl Subject {
     /// The resource of a step.
-    pub fn of(step: &Step) -> Self {
+    pub fn from_step(step: &Step) -> Self {
         match &step.row {
             RowRef::Existing(row) => Self::Row(row.clone()),
             RowRef::New(_) => Self::New(step.stack.clone(), step.type_name.clone(), step.label.clone()),

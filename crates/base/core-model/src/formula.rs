@@ -16,11 +16,11 @@ pub struct Formula {
 impl Formula {
     /// A formula; `None` if it is nested too deeply to be stored.
     pub fn new(term: Term) -> Option<Self> {
-        formwork_model::Formula::new(term).map(Self::of)
+        formwork_model::Formula::new(term).map(Self::from_parsed)
     }
 
     /// Wraps a formula, and caches its stored text.
-    fn of(parsed: formwork_model::Formula) -> Self {
+    fn from_parsed(parsed: formwork_model::Formula) -> Self {
         let program = parsed.program().into();
         Self { parsed: Arc::new(parsed), program }
     }
@@ -84,7 +84,7 @@ impl Formula {
     /// The same formula with null in place of some operands. The others keep their positions.
     #[must_use]
     pub fn with_nulls(&self, is_null: &dyn Fn(usize) -> bool) -> Self {
-        Self::of(self.parsed.with_nulls(is_null))
+        Self::from_parsed(self.parsed.with_nulls(is_null))
     }
 
     /// The same formula, in which each literal that `other` does not have in the same place is a secret operand. The

@@ -25,6 +25,7 @@
 //! - A *spelling* is one of the properties through which an object's content, such as a file's text, can be declared.
 //! - A row's *texts* are the declarations of its strings that contain references.
 
+mod attachments;
 mod co_owned;
 mod desired;
 mod diagnostic;
@@ -35,7 +36,6 @@ mod expr;
 mod formula;
 pub mod generator;
 pub mod group;
-mod handover;
 mod hints;
 mod hooks;
 mod identity;
@@ -62,6 +62,7 @@ pub mod target_config;
 mod type_rules;
 mod unknown_type;
 
+pub use attachments::{Overwrites, PlanAttachments};
 pub use co_owned::CoOwned;
 pub use desired::{
     Dependency, Desired, GainedSafeguard, PlanOverrides, ResourceDesired, StackDesired, stricter,
@@ -73,7 +74,6 @@ pub use edits::{EditRole, EditSource};
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
 pub use group::{InnerAction as ObjectAction, ObjectChange};
-pub use handover::{Handover, Overwrites};
 pub use hints::{
     ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DefaultHint, DependentFate,
     DependentHint, DiscoveryHints, ExtractFact, ExtractHint, HostCase, HostSetting, HostSettingKind, HostUse,

@@ -57,18 +57,20 @@ impl Row {
                 target.clone_from(to);
             }
         }
-        // Remember the target from before the first move, from which `secret_mark` is computed.
+        // Remember the target from before the first move, from which `secret_fingerprint` is computed.
         self.metadata.first_target.get_or_insert_with(|| from.into());
     }
 
-    /// [`Object::secret_mark`](crate::Object::secret_mark) of the current object. It stays the same when the row moves
+    /// [`Object::secret_fingerprint`](crate::Object::secret_fingerprint) of the current object. It stays the same when the row moves
     /// to another target, so resources that use the secret see no change.
-    pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Option<Digest> {
+    pub fn secret_fingerprint(&self, key: &InstanceKey, path: &Path) -> Option<Digest> {
         let object = self.current.as_ref()?;
-        let Some(first) = &self.metadata.first_target else { return Some(object.secret_mark(key, path)) };
+        let Some(first) = &self.metadata.first_target else {
+            return Some(object.secret_fingerprint(key, path));
+        };
         let mut before = object.clone();
         before.target.name.clone_from(first);
-        Some(before.secret_mark(key, path))
+        Some(before.secret_fingerprint(key, path))
     }
 
     /// The metadata as it was declared, without what a move added.
@@ -94,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn moves_keep_the_secret_mark_and_the_declared_metadata() {
+    fn moves_keep_the_secret_fingerprint_and_the_declared_metadata() {
         let object = Object {
             native_id: "id".into(),
             type_name: "thing".into(),
@@ -110,17 +112,20 @@ mod tests {
         };
         let key = InstanceKey::from_bytes([7; 32]);
         let path = Path::of(["secret"]);
-        let mark = Some(object.secret_mark(&key, &path));
+        let mark = Some(object.secret_fingerprint(&key, &path));
         let mut row = Row::new("row".into(), "stack".into(), "a".into(), "thing".into(), 0);
         row.current = Some(object);
 
         row.retarget("old", &target("new"));
         assert_eq!(row.target(), Some(&"new".into()));
-        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, &Metadata::default()));
+        assert_eq!(
+            (row.secret_fingerprint(&key, &path), row.declared_metadata()),
+            (mark, &Metadata::default())
+        );
 
         let declared = Metadata::from(Some(json!({ "Group": "g" })));
         row.declare_metadata(declared.clone());
         row.retarget("new", &target("newer"));
-        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, &declared));
+        assert_eq!((row.secret_fingerprint(&key, &path), row.declared_metadata()), (mark, &declared));
     }
 }

@@ -19,7 +19,7 @@ pub fn secret_paths_of(properties: &Stored) -> Vec<Path> {
     let mut paths = Vec::new();
     properties.for_each_leaf(&mut |path, leaf| {
         if leaf.digest().is_some() {
-            // A stand-in lies below the key `OMITTED_SECRETS`, which is not part of the secret's own path.
+            // A secret digest lies below the key `OMITTED_SECRETS`, which is not part of the secret's own path.
             let skipped = usize::from(omitted.contains(path));
             paths.push(path.segments().iter().skip(skipped).cloned().collect());
         }

@@ -44,7 +44,7 @@ impl PinnedType {
 
     /// Pins the type that these rules describe, including its abilities or tiers if they affect plans,
     /// idempotency tokens or the order of steps.
-    pub fn of(rules: &dyn TypeRules) -> Self {
+    pub fn from_rules(rules: &dyn TypeRules) -> Self {
         let mut pinned = Self::new(Arc::clone(rules.schema()), rules.capabilities().clone());
         if let Some(parent) = rules.parent() {
             let parameters = parent.list_parameters.iter();

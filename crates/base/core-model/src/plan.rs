@@ -189,7 +189,7 @@ pub struct Step {
     /// The hooks that it runs, if its resource exists to run them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hooks: Option<Box<crate::StepHooks>>,
-    /// The secret outputs that its write leaves as they are. They keep their [marks](crate::Object::secret_mark).
+    /// The secret outputs that its write leaves as they are. They keep their [fingerprints](crate::Object::secret_fingerprint).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchanged: Vec<Path>,
     /// For a step of a restore or a rollback, the values that the state records in place of those that it sends.
@@ -516,7 +516,7 @@ impl PartialEq for CauseLink {
 
 impl Cause {
     /// A cause of one link, of the kind [`CauseKind::Other`].
-    pub fn of(text: impl Into<String>, place: Option<SourceRange>) -> Self {
+    pub fn new(text: impl Into<String>, place: Option<SourceRange>) -> Self {
         Self(vec![CauseLink::new(text, place)])
     }
 
@@ -587,7 +587,7 @@ impl Plan {
     /// has changes of attributes. Those of the resource's own object are the step's patch.
     pub fn object_changes<'a>(&self, step: &'a Step, existing: Option<&'a Stored>) -> Vec<ObjectChange<'a>> {
         let mut all = Vec::from_iter(self.own_action(step).map(|action| ObjectChange::new("", action)));
-        let Some(group) = GroupChanges::of(self, step) else { return all };
+        let Some(group) = GroupChanges::from_step(self, step) else { return all };
         if let Some((whole, existing)) = step.action_on_all_objects().zip(existing) {
             for (address, on_destroy) in destroyed_objects(existing) {
                 let action = match (whole, on_destroy) {

@@ -24,7 +24,7 @@ pub enum ResourceKind {
 
 impl ResourceKind {
     /// The kind of a type. Pass the default abilities for a type whose plugin is missing.
-    pub fn of(type_name: &TypeName, abilities: TypeAbilities) -> Self {
+    pub fn from_type(type_name: &TypeName, abilities: TypeAbilities) -> Self {
         if is_target(type_name) {
             Self::Target
         } else if is_generator(type_name) {
@@ -52,7 +52,7 @@ impl ResourceKind {
 impl PinnedType {
     /// The kind of its resources.
     pub fn kind(&self) -> ResourceKind {
-        ResourceKind::of(&self.schema.type_name, self.abilities)
+        ResourceKind::from_type(&self.schema.type_name, self.abilities)
     }
 }
 
@@ -64,7 +64,7 @@ impl Plan {
 
     /// The kind of one of the plan's types.
     pub fn kind_of(&self, type_name: &TypeName) -> ResourceKind {
-        ResourceKind::of(type_name, self.abilities(type_name))
+        ResourceKind::from_type(type_name, self.abilities(type_name))
     }
 
     /// Whether the resources of one of the plan's types are groups.
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn a_built_in_type_has_its_kind_without_a_plugin() {
-        let kind = |name: TypeName| ResourceKind::of(&name, TypeAbilities::default());
+        let kind = |name: TypeName| ResourceKind::from_type(&name, TypeAbilities::default());
         assert_eq!(kind(TARGET_TYPE.into()), ResourceKind::Target);
         assert_eq!(kind(generator::PASSWORD.into()), ResourceKind::Generator);
         assert_eq!(kind(group::module_call_type()), ResourceKind::Group);
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn the_abilities_decide_the_kind_of_any_other_type() {
-        let kind = |abilities| ResourceKind::of(&"A::B::C".into(), abilities);
+        let kind = |abilities| ResourceKind::from_type(&"A::B::C".into(), abilities);
         let none = TypeAbilities::default();
         assert_eq!(kind(none.with_dry_runs()), ResourceKind::SchemaPlanned);
         assert_eq!(kind(none.with_plans()), ResourceKind::ProviderPlanned);

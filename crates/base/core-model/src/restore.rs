@@ -36,7 +36,7 @@ pub struct Reinstatement {
 
 impl Reinstatement {
     /// The return of a row to one of its objects.
-    pub fn of(row: &RowId, object: &Object) -> Self {
+    pub fn from_object(row: &RowId, object: &Object) -> Self {
         Self {
             row: row.clone(),
             type_name: object.type_name.clone(),
@@ -82,7 +82,7 @@ pub struct LastSteps {
 
 impl LastSteps {
     /// Finds the stacks whose later waves no other step waits for.
-    pub fn of(plan: &Plan) -> Self {
+    pub fn from_plan(plan: &Plan) -> Self {
         if plan.restore.is_none() {
             return Self::default();
         }

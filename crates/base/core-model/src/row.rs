@@ -78,7 +78,7 @@ pub struct Object {
     pub drifted_since: Option<Timestamp>,
     /// Whether the recorded properties can be trusted.
     pub certainty: Certainty,
-    /// The [marks](Self::secret_mark) of its secrets, by JSON pointer, from before a sent value became secret or ceased to be.
+    /// The [fingerprints](Self::secret_fingerprint) of its secrets, by JSON pointer, from before a sent value became secret or ceased to be.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub kept_marks: BTreeMap<String, Digest>,
     /// The properties that a reconciled forma omits, and that had no value after its apply. A value in one is drift.
@@ -97,11 +97,11 @@ impl Object {
         all
     }
 
-    /// A stand-in digest for the secret output at `path`, whose value the state does not hold. It stays the same while
+    /// The fingerprint of the secret output at `path`, whose value the state does not hold. It stays the same while
     /// the object and its declaration do.
     ///
     /// Providers omit secrets from their responses, so the digest covers the object's identity instead of the value.
-    pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Digest {
+    pub fn secret_fingerprint(&self, key: &InstanceKey, path: &Path) -> Digest {
         // A group or a generator says when a secret output changes. For any other object, only its declaration can tell.
         let version = match path.segments() {
             _ if crate::generator::is_generator(&self.type_name) => {

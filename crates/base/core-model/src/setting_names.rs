@@ -335,7 +335,7 @@ pub enum SettingRole {
 
 impl SettingRole {
     /// Guesses from the last key of a path whether a setting is a credential, and so may be renewed.
-    pub fn of(path: &Path, is_secret: bool) -> Self {
+    pub fn from_path(path: &Path, is_secret: bool) -> Self {
         let key = path.segments().iter().rev().find_map(|segment| match segment {
             Segment::Key(key) => Some(&**key),
             Segment::Index(_) => None,

@@ -32,7 +32,7 @@ pub struct TargetView<'a, L>(Option<&'a Tree<L>>);
 
 impl<'a, L: Clone> TargetView<'a, L> {
     /// A view of these properties.
-    pub fn of(properties: &'a Tree<L>) -> Self {
+    pub fn new(properties: &'a Tree<L>) -> Self {
         Self(Some(properties))
     }
 
@@ -85,7 +85,7 @@ impl ResourceDesired {
 
     /// The declared properties of a resource that is a target.
     pub fn as_target(&self) -> TargetView<'_, ExprLeaf> {
-        TargetView::of(&self.properties)
+        TargetView::new(&self.properties)
     }
 }
 
@@ -190,7 +190,7 @@ mod tests {
         let mut properties = Planned::Plain(json!({ "namespace": "A", "config": {}, "discoverable": false }));
         properties
             .replace_plain(&config_path(), |_| PlannedLeaf::Unknown { from: Vec::new(), secret: false });
-        let target = TargetView::of(&properties);
+        let target = TargetView::new(&properties);
         assert_eq!(target.namespace(), Some("A"));
         assert!(!target.is_discoverable());
     }

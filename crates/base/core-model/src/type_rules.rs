@@ -159,7 +159,7 @@ pub trait Catalog: Send + Sync {
 
     /// The kind of a type's resources.
     fn kind_of(&self, name: &TypeName) -> ResourceKind {
-        ResourceKind::of(name, self.abilities_of(name))
+        ResourceKind::from_type(name, self.abilities_of(name))
     }
 
     /// All type names, in the order in which messages list them.

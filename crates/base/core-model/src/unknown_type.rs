@@ -15,7 +15,7 @@ pub enum UnknownType<'a> {
 
 impl<'a> UnknownType<'a> {
     /// Classifies a `name` that is missing from the known `names`.
-    pub fn of(name: &'a TypeName, names: &'a [TypeName]) -> Self {
+    pub fn new(name: &'a TypeName, names: &'a [TypeName]) -> Self {
         let namespace = |name: &'a TypeName| name.as_str().split_once("::").map(|(namespace, _)| namespace);
         let Some(own) = namespace(name) else {
             return Self::Unsupported(names.iter().map(TypeName::as_str).collect());
@@ -53,7 +53,7 @@ mod tests {
         let names = ["agent", "LOCAL::FS::File", "LOCAL::FS::Directory"].map(TypeName::from);
         let told = |name: &str| {
             let name = TypeName::from(name);
-            let error = UnknownType::of(&name, &names).told(&name, Path::root(), &mut Suggest::default());
+            let error = UnknownType::new(&name, &names).told(&name, Path::root(), &mut Suggest::default());
             (error.message, error.hint.unwrap_or_default())
         };
         assert_eq!(

@@ -21,7 +21,7 @@ pub(crate) struct Excerpt {
 impl Excerpt {
     /// Cuts the excerpt for a source location out of its first line. A location of several lines is underlined to the
     /// end of that line.
-    pub(crate) fn of(line: &str, place: &SourceRange) -> Self {
+    pub(crate) fn from_line(line: &str, place: &SourceRange) -> Self {
         let length = line.chars().count();
         let start = (place.column.max(1) as usize - 1).min(length);
         let end = if place.end_line > place.line {
@@ -65,14 +65,14 @@ mod tests {
 
     #[test]
     fn a_short_line_is_shown_whole() {
-        let excerpt = Excerpt::of("a: bcd", &place(4, 7));
+        let excerpt = Excerpt::from_line("a: bcd", &place(4, 7));
         assert_eq!(excerpt, Excerpt { text: "a: bcd".to_owned(), before: 3, marked: 3 });
     }
 
     #[test]
     fn a_long_line_is_cut_around_the_place() {
         let line = format!("{}HERE{}", "a".repeat(5000), "b".repeat(5000));
-        let excerpt = Excerpt::of(&line, &place(5001, 5005));
+        let excerpt = Excerpt::from_line(&line, &place(5001, 5005));
         assert_eq!(excerpt.text.chars().count(), WINDOW + 2);
         let marked: String = excerpt.text.chars().skip(excerpt.before).take(excerpt.marked).collect();
         assert_eq!(marked, "HERE");
@@ -80,12 +80,15 @@ mod tests {
 
     #[test]
     fn tabs_controls_and_wide_characters_keep_the_mark_under_its_text() {
-        let excerpt = Excerpt::of("\t漢\u{1b}x", &place(4, 5));
+        let excerpt = Excerpt::from_line("\t漢\u{1b}x", &place(4, 5));
         assert_eq!(excerpt, Excerpt { text: "    漢\u{241b}x".to_owned(), before: 7, marked: 1 });
     }
 
     #[test]
     fn a_place_past_the_end_has_one_mark() {
-        assert_eq!(Excerpt::of("ab", &place(9, 9)), Excerpt { text: "ab".to_owned(), before: 2, marked: 1 });
+        assert_eq!(
+            Excerpt::from_line("ab", &place(9, 9)),
+            Excerpt { text: "ab".to_owned(), before: 2, marked: 1 }
+        );
     }
 }

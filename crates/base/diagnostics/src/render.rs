@@ -146,7 +146,7 @@ impl Renderer {
         self.paint(Style::Gutter, arrow);
         let _ = writeln!(self.text, " {}:{}:{}", clean(&place.file), place.line, place.column);
         let Some(file) = source.file(place) else { return false };
-        let excerpt = Excerpt::of(file.line(place.line), place);
+        let excerpt = Excerpt::from_line(file.line(place.line), place);
         self.paint(Style::Gutter, &format!("{pad} |"));
         self.text.push('\n');
         self.paint(Style::Gutter, &format!("{:>width$} |", place.line, width = self.width));

@@ -85,7 +85,8 @@ impl Configuration {
     pub fn variables(&self) -> Result<Vec<Variable>, HclError> {
         self.read_named_blocks("variable", |name, block| {
             let invalid = || block.error(format!("the type of the variable `{name}` is not valid"));
-            let kind = block.attribute("type").map_or(Some(Type::Any), Type::of).ok_or_else(invalid)?;
+            let kind =
+                block.attribute("type").map_or(Some(Type::Any), Type::from_expression).ok_or_else(invalid)?;
             Ok(Variable {
                 name: name.to_owned(),
                 description: text(block, "description").unwrap_or_default(),

@@ -48,7 +48,7 @@ pub fn leave_out_private(directories: &[PathBuf], packages: &mut [Package]) -> B
     if found.is_empty() {
         return left_out;
     }
-    let statements = Statements::of(directories, packages);
+    let statements = Statements::from_packages(directories, packages);
     for Candidate { package, name, top, is_private } in found {
         let directory = directories[package].clone();
         let path = directory.join(&name);
@@ -94,7 +94,7 @@ struct Statements {
 }
 
 impl Statements {
-    fn of(directories: &[PathBuf], packages: &[Package]) -> Self {
+    fn from_packages(directories: &[PathBuf], packages: &[Package]) -> Self {
         let mut statements = Self::default();
         let mut modules = BTreeMap::<PathBuf, bool>::new();
         for (directory, package) in directories.iter().zip(packages) {

@@ -42,7 +42,7 @@ pub struct Member {
 
 impl Type {
     /// Reads a type expression. In the JSON syntax it is written inside a string.
-    pub(crate) fn of(expression: &Expression) -> Option<Self> {
+    pub(crate) fn from_expression(expression: &Expression) -> Option<Self> {
         match expression.as_str() {
             Some(text) => Self::read(&hcl::edit::parser::parse_expr(text.trim()).ok()?),
             None => Self::read(expression),

@@ -67,7 +67,7 @@ impl ConnectionError {
     pub(crate) fn into_io(self) -> io::Error {
         let reported = chain(&self.0).find_map(|error| error.downcast_ref::<io::Error>());
         match reported {
-            Some(error) => match TlsFailure::of(error) {
+            Some(error) => match TlsFailure::from_error(error) {
                 Some(failure) => io::Error::new(error.kind(), failure),
                 None => io::Error::new(error.kind(), error.to_string()),
             },

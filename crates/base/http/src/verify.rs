@@ -104,17 +104,17 @@ pub enum TlsFailure {
 
 impl TlsFailure {
     /// The reason in the source of an [`Error::Connect`](crate::Error::Connect), if it is one of these.
-    pub fn of(error: &io::Error) -> Option<Self> {
+    pub fn from_error(error: &io::Error) -> Option<Self> {
         // The TLS error may be wrapped in further I/O errors, or have been classified already.
         let inner = error.get_ref()?;
         if let Some(known) = inner.downcast_ref::<Self>() {
             return Some(known.clone());
         }
         if let Some(nested) = inner.downcast_ref::<io::Error>() {
-            return Self::of(nested);
+            return Self::from_error(nested);
         }
         if let Some(crate::Error::Connect { source, .. }) = inner.downcast_ref() {
-            return Self::of(source);
+            return Self::from_error(source);
         }
         let error = inner.downcast_ref::<Error>()?;
         let Error::InvalidCertificate(reason) = error else {

@@ -76,7 +76,7 @@ fn statements(name: &str, pattern: Option<&str>) -> Option<Vec<Statement>> {
 
 /// The resources of a type whose names match one of the patterns, in any project.
 fn named(type_name: &str, patterns: &[&str]) -> Vec<SrnPattern> {
-    patterns.iter().map(|pattern| SrnPattern::of("*", type_name, pattern)).collect()
+    patterns.iter().map(|pattern| SrnPattern::new("*", type_name, pattern)).collect()
 }
 
 #[cfg(test)]

@@ -77,7 +77,7 @@ pub enum SrnPattern {
 
 impl SrnPattern {
     /// The pattern with these segments, each of which may have wildcards.
-    pub fn of(project: &str, type_name: &str, id: &str) -> Self {
+    pub fn new(project: &str, type_name: &str, id: &str) -> Self {
         Self::Segments { project: project.to_owned(), type_name: type_name.to_owned(), id: id.to_owned() }
     }
 

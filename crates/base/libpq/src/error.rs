@@ -109,7 +109,7 @@ fn driver_message(error: &tokio_postgres::Error) -> String {
         return db_error.message().to_owned();
     }
     let innermost = std::iter::successors(error.source(), |&cause| cause.source()).last();
-    if let Some(rejection) = Rejection::of(error) {
+    if let Some(rejection) = Rejection::from_error(error) {
         return match innermost {
             Some(cause) if rejection.has_clear_cause() => format!("{cause}: {}", advice(rejection)),
             _ => advice(rejection).to_owned(),

@@ -10,6 +10,7 @@
 //! quote or space makes a password part of any other value. A setting that would protect the connection and is not
 //! implemented is an error, never ignored.
 
+mod client_defaults;
 mod connect;
 mod conninfo;
 mod error;
@@ -19,14 +20,13 @@ mod passfile;
 mod service;
 mod settings;
 mod shared;
-mod surroundings;
 mod tls;
 
+pub use client_defaults::ClientDefaults;
 pub use connect::{Connected, connect};
 pub use error::{ConnectError, SettingsError, is_lost};
 pub use keywords::is_keyword;
 pub use open_logins::{Logins, OpenLogin, find_open_login};
 pub use settings::Settings;
 pub use shared::{SharingError, check_shared, place_of};
-pub use surroundings::Surroundings;
 pub use tls::{Authorities, Rejection, Tls, TlsError, TlsOptions, Trust, tls_error};

@@ -1,6 +1,6 @@
 //! The password file: lines of `host:port:database:user:password`.
 
-use crate::surroundings::read;
+use crate::client_defaults::read;
 use formwork_secret::Secret;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -1,18 +1,18 @@
 //! The service file: named sets of parameters.
 
+use crate::client_defaults::read;
 use crate::conninfo::Parameters;
 use crate::keywords::keyword;
-use crate::surroundings::read;
-use crate::{SettingsError, Surroundings};
+use crate::{ClientDefaults, SettingsError};
 use std::path::{Path, PathBuf};
 
 /// Fills in the parameters of a service from the first file that has it.
 pub(crate) fn fill(
     parameters: &mut Parameters,
     service: &str,
-    surroundings: &Surroundings,
+    client_defaults: &ClientDefaults,
 ) -> Result<(), SettingsError> {
-    for path in files(surroundings) {
+    for path in files(client_defaults) {
         let Some(text) = read(&path)? else { continue };
         match fill_from(parameters, service, text.expose()) {
             Ok(true) => return Ok(()),
@@ -40,10 +40,11 @@ fn fill_from(parameters: &mut Parameters, service: &str, text: &str) -> Result<b
 }
 
 /// The service files, in the order in which they are searched.
-pub(crate) fn files(surroundings: &Surroundings) -> impl Iterator<Item = PathBuf> {
-    let own = surroundings.file(surroundings.variable("PGSERVICEFILE"), ".pg_service.conf");
-    let system =
-        surroundings.variable("PGSYSCONFDIR").map(|directory| Path::new(directory).join("pg_service.conf"));
+pub(crate) fn files(client_defaults: &ClientDefaults) -> impl Iterator<Item = PathBuf> {
+    let own = client_defaults.file(client_defaults.variable("PGSERVICEFILE"), ".pg_service.conf");
+    let system = client_defaults
+        .variable("PGSYSCONFDIR")
+        .map(|directory| Path::new(directory).join("pg_service.conf"));
     own.into_iter().chain(system)
 }
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::conninfo::Parameters;
 use crate::keywords::KEYWORDS;
 use crate::tls::TlsFiles;
-use crate::{SettingsError, Surroundings, service};
+use crate::{ClientDefaults, SettingsError, service};
 use formwork_secret::Secret;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -67,14 +67,14 @@ impl Settings {
     ///
     /// # Errors
     /// [`SettingsError`], which never has a password.
-    pub fn resolve(text: &str, surroundings: &Surroundings) -> Result<Self, SettingsError> {
-        let given = with_fallbacks(Parameters::parse(text)?, surroundings)?;
+    pub fn resolve(text: &str, client_defaults: &ClientDefaults) -> Result<Self, SettingsError> {
+        let given = with_fallbacks(Parameters::parse(text)?, client_defaults)?;
         if let Some(keyword) = UNSUPPORTED.into_iter().find(|keyword| given.get(keyword).is_some()) {
             return Err(SettingsError::Unsupported(keyword));
         }
         let expected = "`disable` or `prefer`, since GSSAPI is not supported";
         given.choice("gssencmode", &[("disable", ()), ("prefer", ())], expected)?;
-        let user = given.get("user").or(surroundings.user.as_deref());
+        let user = given.get("user").or(client_defaults.user.as_deref());
         let user = user.ok_or(invalid("user", "given, since this process's user has no name"))?.to_owned();
         let mode = ssl_mode(&given)?;
         let balance = [("disable", false), ("random", true)];
@@ -83,11 +83,11 @@ impl Settings {
         let mut common = common(&given, mode)?;
         common.user(&user).dbname(&database);
         Ok(Self {
-            servers: servers(&given, &surroundings.sockets)?,
+            servers: servers(&given, &client_defaults.sockets)?,
             shuffles: given.choice("load_balance_hosts", &balance, "`disable` or `random`")?.unwrap_or(false),
             password: given.get("password").map(|password| Secret::new(password.to_owned())),
-            passfile: surroundings.file(given.get("passfile"), ".pgpass"),
-            tls: TlsFiles::of(&given, surroundings)?,
+            passfile: client_defaults.file(given.get("passfile"), ".pgpass"),
+            tls: TlsFiles::from_parameters(&given, client_defaults)?,
             timeout: (seconds > 0).then(|| Duration::from_secs(seconds)),
             user,
             database,
@@ -97,8 +97,8 @@ impl Settings {
     }
 
     /// The files that may hold its credentials. They need not exist.
-    pub fn credential_files(&self, surroundings: &Surroundings) -> Vec<PathBuf> {
-        self.passfile.iter().chain(&self.tls.key).cloned().chain(service::files(surroundings)).collect()
+    pub fn credential_files(&self, client_defaults: &ClientDefaults) -> Vec<PathBuf> {
+        self.passfile.iter().chain(&self.tls.key).cloned().chain(service::files(client_defaults)).collect()
     }
 
     /// Whether it logs in with this password, other than from a password file.
@@ -122,16 +122,19 @@ impl Settings {
 }
 
 /// Fills in missing parameters from the service file, then from the variables.
-fn with_fallbacks(mut given: Parameters, surroundings: &Surroundings) -> Result<Parameters, SettingsError> {
-    if let Some(name) = given.get("service").or(surroundings.variable("PGSERVICE")).map(str::to_owned) {
-        service::fill(&mut given, &name, surroundings)?;
+fn with_fallbacks(
+    mut given: Parameters,
+    client_defaults: &ClientDefaults,
+) -> Result<Parameters, SettingsError> {
+    if let Some(name) = given.get("service").or(client_defaults.variable("PGSERVICE")).map(str::to_owned) {
+        service::fill(&mut given, &name, client_defaults)?;
     }
     for (keyword, variable) in KEYWORDS {
-        if let Some(value) = surroundings.variable(variable) {
+        if let Some(value) = client_defaults.variable(variable) {
             given.fall_back(keyword, value);
         }
     }
-    if surroundings.variable("PGREQUIRESSL").is_some_and(|value| value.starts_with('1')) {
+    if client_defaults.variable("PGREQUIRESSL").is_some_and(|value| value.starts_with('1')) {
         given.fall_back("sslmode", "require");
     }
     Ok(given)
@@ -270,7 +273,7 @@ mod tests {
             variables.iter().map(|&(name, value)| (name.to_owned(), Secret::new(value.to_owned())));
         let user = Some("ana".to_owned());
         let sockets = "/sockets".to_owned();
-        Settings::resolve(text, &Surroundings { variables: variables.collect(), home: None, user, sockets })
+        Settings::resolve(text, &ClientDefaults { variables: variables.collect(), home: None, user, sockets })
     }
 
     fn places(text: &str, variables: &[(&str, &str)]) -> Vec<String> {

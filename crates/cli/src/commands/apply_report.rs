@@ -79,7 +79,7 @@ pub(super) struct PlannedStacks {
 }
 
 impl PlannedStacks {
-    pub(super) fn of(planned: &Plan) -> Self {
+    pub(super) fn from_plan(planned: &Plan) -> Self {
         let changed = plan_stacks::changed(planned);
         let mut stacks = Vec::new();
         for part in &planned.parts {
@@ -373,7 +373,7 @@ mod tests {
             "parts": unchanged.iter().chain(changed).map(part).collect::<Vec<_>>(),
             "waiting": waiting.iter().map(waits).collect::<Vec<_>>(),
         });
-        PlannedStacks::of(&decode(&plan).expect("a plan"))
+        PlannedStacks::from_plan(&decode(&plan).expect("a plan"))
     }
 
     #[test]

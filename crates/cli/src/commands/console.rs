@@ -21,7 +21,7 @@ use std::process::{Command, Stdio};
 const USUAL_PORT: u16 = 5047;
 
 pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, CommandError> {
-    let destination = Destination::of(&context())?;
+    let destination = Destination::from_context(&context())?;
     if matches!(destination, Destination::Server { .. }) {
         return show_link(global, arguments).await;
     }

@@ -125,7 +125,8 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
         }
         Static::Drift(arguments) => {
             let named = arguments.positional().map(Path::new);
-            let named = named.filter(|path| path.is_file() && Language::of(path, true) == Language::Forma);
+            let named =
+                named.filter(|path| path.is_file() && Language::from_file(path, true) == Language::Forma);
             let file = arguments.file.as_deref().or(named);
             (
                 file,

@@ -19,7 +19,7 @@ pub(super) enum Language {
 impl Language {
     /// Detects a file's language; `-` is a template on standard input. JSON is classified by its top-level keys. If
     /// they are inconclusive, it is a template only if the command names a formation.
-    pub(super) fn of(file: &Path, names_formation: bool) -> Self {
+    pub(super) fn from_file(file: &Path, names_formation: bool) -> Self {
         let otherwise = if names_formation { Self::Template } else { Self::Forma };
         match extension(file).as_deref() {
             Some("yaml" | "yml") => Self::Template,

@@ -92,7 +92,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     activity::choose(&invocation.global);
     forma::terraform_json::remove_earlier(&invocation.command).inspect_err(machine::print_error)?;
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
-    context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
+    context::set_rollback_policy(RollbackPolicy::from_command(&invocation.command));
     local_only::note(&invocation.command);
     drop(start_up);
     execute(invocation).inspect_err(machine::print_error)

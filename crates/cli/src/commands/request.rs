@@ -9,7 +9,7 @@ use formwork_client::error::FileError;
 use formwork_client::files::{json_problem, read, read_text};
 use formwork_core_model::{SourceFile, SourceMap};
 use formwork_diagnostics::text::decode;
-use formwork_formation::{drawable, lost_digits};
+use formwork_formation::{lost_digits, redacted_source};
 use formwork_platform::Platform;
 use serde_json::{Map, Value};
 use std::fs::File;
@@ -30,7 +30,7 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
         let catalog = Platform::catalog();
         let warnings = lost_digits(name, text, &*catalog);
         if warnings.iter().next().is_some() {
-            let files = vec![SourceFile::new(name.as_str(), drawable(text, &*catalog))];
+            let files = vec![SourceFile::new(name.as_str(), redacted_source(text, &*catalog))];
             crate::ui::error::print_diagnostics(&warnings, &SourceMap { files, ..SourceMap::default() });
         }
     }
@@ -75,7 +75,7 @@ pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
     let parsed = formwork_formation::parse(name, bytes, &formwork_formation::Limits::default());
     // The quoted line may contain a credential, so mask it.
     let text = String::from_utf8_lossy(bytes);
-    let masked = drawable(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
+    let masked = redacted_source(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
     let map = Box::new(SourceMap { files: vec![SourceFile::new(name, masked)], ..SourceMap::default() });
     CommandError::Encoding { diagnostics: parsed.err().unwrap_or_default(), map }
 }

@@ -71,7 +71,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
                 [required.stack, approvers, covers]
             };
             print_decoded(&scope.output, &found, |all: Vec<ApprovalRequirement>| {
-                json::print_text(&table::of(
+                json::print_text(&table::render_or_say(
                     ["Stack", "Approved by", "Covers"],
                     all.into_iter().map(row),
                     "no stack requires approval",
@@ -483,7 +483,7 @@ pub(super) async fn follow_applied(
 ) -> Result<Exit, CommandError> {
     let review: Review = decode(response)?;
     let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
-    let stacks = planned.map(|planned| PlannedStacks::of(&planned.plan)).unwrap_or_default();
+    let stacks = planned.map(|planned| PlannedStacks::from_plan(&planned.plan)).unwrap_or_default();
     let stacks = stacks.with_waiting(&review.waiting);
     let command = match (stacks.is_empty(), review.command.as_str()) {
         (true, _) => "plan",

@@ -113,7 +113,7 @@ async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError>
     let unstored =
         unstored.map(|(name, _)| [name.clone(), "project".to_owned(), String::new(), String::new()]);
     let document = json!({ "stored": stored, "project": own.keys().collect::<Vec<_>>() });
-    let shown = table::of(
+    let shown = table::render_or_say(
         ["Name", "From", "Level", "Description"],
         stored.iter().map(row).chain(unstored),
         "no rules",

@@ -110,7 +110,7 @@ pub(super) async fn login(arguments: &Login) -> Result<Exit, CommandError> {
 pub(super) async fn logout(session: &Session) -> Result<Exit, CommandError> {
     let configuration = Configuration::read()?;
     let Configuration { environment, profile, .. } = &configuration;
-    let destination = Destination::of(&context())?;
+    let destination = Destination::from_context(&context())?;
     let (url, token) = match &destination {
         Destination::Server { url, token, .. } => (Some(url.as_str()), token.as_ref()),
         Destination::Store { token, .. } => (None, token.as_ref()),

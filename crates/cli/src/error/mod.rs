@@ -290,7 +290,7 @@ impl CommandError {
 
 /// The hint for a failed connection, which is specific if TLS was the cause.
 fn connection_hint(reason: &io::Error) -> &'static str {
-    match TlsFailure::of(reason) {
+    match TlsFailure::from_error(reason) {
         Some(TlsFailure::NotTls) => {
             "use an `http://` URL, or start the server with `--tls-cert` and `--tls-key`"
         }

@@ -196,7 +196,7 @@ impl PluginError {
 fn download_hint(failure: &DownloadFailure) -> &'static str {
     match failure {
         DownloadFailure::Request(formwork_http::Error::Connect { source, .. })
-            if matches!(TlsFailure::of(source), Some(TlsFailure::Untrusted(_))) =>
+            if matches!(TlsFailure::from_error(source), Some(TlsFailure::Untrusted(_))) =>
         {
             "set `SSL_CERT_FILE` to the PEM file of the authority that signed the server's certificate"
         }

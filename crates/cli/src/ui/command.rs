@@ -69,7 +69,7 @@ fn format_command(command: &CommandStatus, layout: Layout) -> String {
     };
     let rows = command.resource_updates.iter().flatten().cloned().map(row);
     shown.push('\n');
-    shown.push_str(&table::of(columns, rows, "no resources are changed"));
+    shown.push_str(&table::render_or_say(columns, rows, "no resources are changed"));
     shown
 }
 

@@ -10,7 +10,7 @@ use formwork_core_model::{
 };
 use formwork_diagnostics::{Color, render_human};
 use formwork_forma::without_encoding;
-use formwork_formation::drawable;
+use formwork_formation::redacted_source;
 use formwork_platform::Platform;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
@@ -226,7 +226,7 @@ pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Opti
     if details.is_empty() {
         return;
     }
-    let masked = |source: &SourceText| drawable(&source.text, &*Platform::catalog()).into_owned();
+    let masked = |source: &SourceText| redacted_source(&source.text, &*Platform::catalog()).into_owned();
     let files = source.map(|source| SourceFile::new(source.name.as_str(), masked(source)));
     let map = SourceMap { files: files.into_iter().collect(), ..SourceMap::default() };
     let map = super::source_lines::overlaid(&map, details);

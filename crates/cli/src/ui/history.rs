@@ -140,7 +140,10 @@ pub(crate) fn unfinished(command: &CommandStatus) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    format!("\nNot completed:\n{}", table::of(["Operation", "Label", "Stack", "State", "Reason"], rows, ""))
+    format!(
+        "\nNot completed:\n{}",
+        table::render_or_say(["Operation", "Label", "Stack", "State", "Reason"], rows, "")
+    )
 }
 
 /// A value on one line, with its secrets masked, cut to `VALUE_WIDTH`.

@@ -45,7 +45,7 @@ fn without_sync<T>([stack, type_name, label, target, id, ..]: [T; 7]) -> [T; 5] 
 pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
     let row =
         |stack: FormaStack| [stack.label, stack.resources.to_string(), stack.description.unwrap_or_default()];
-    json::print_text(&table::of(
+    json::print_text(&table::render_or_say(
         ["Label", "Resources", "Description"],
         found.into_iter().map(row),
         "no stacks",
@@ -55,7 +55,11 @@ pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
 /// Prints a table of targets.
 pub(crate) fn print_targets(found: Vec<FormaTarget>) -> io::Result<()> {
     let row = |target: FormaTarget| [target.label, target.namespace, target.health];
-    json::print_text(&table::of(["Label", "Namespace", "Health"], found.into_iter().map(row), "no targets"))
+    json::print_text(&table::render_or_say(
+        ["Label", "Namespace", "Health"],
+        found.into_iter().map(row),
+        "no targets",
+    ))
 }
 
 /// Prints a table of policies.
@@ -70,7 +74,7 @@ pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
         ]
     };
     let columns = ["Label", "Type", "AttachedStacks", "Config"];
-    json::print_text(&table::of(columns, found.into_iter().map(row), "no policies"))
+    json::print_text(&table::render_or_say(columns, found.into_iter().map(row), "no policies"))
 }
 
 /// The lines that say which users have a generator's present value; none if all have it.
@@ -124,7 +128,7 @@ pub(crate) fn print_generators(found: Vec<FormaGenerator>) -> io::Result<()> {
         rows.push([generator.stack, generator.label, last, next, obstacles, users.join(", ")]);
     }
     let columns = ["Stack", "Label", "LastRotation", "NextRotation", "Obstacles", "Users"];
-    json::print_text(&table::of(columns, rows, "no generators"))?;
+    json::print_text(&table::render_or_say(columns, rows, "no generators"))?;
     if notes.is_empty() {
         return Ok(());
     }

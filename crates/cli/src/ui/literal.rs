@@ -50,12 +50,12 @@ pub(super) fn members(value: &Value) -> Option<&serde_json::Map<String, Value>> 
 
 /// Whether a value is a string with a line break before its end.
 pub(super) fn is_multiline(value: &Value) -> bool {
-    Marked::of(value).is_some_and(|text| text.strip_suffix('\n').unwrap_or(&text).contains('\n'))
+    Marked::from_value(value).is_some_and(|text| text.strip_suffix('\n').unwrap_or(&text).contains('\n'))
 }
 
 /// A value on one line.
 pub(super) fn inline(value: &Value) -> String {
-    if let Some(text) = Marked::of(value) {
+    if let Some(text) = Marked::from_value(value) {
         return quoted(&text);
     }
     match value {
@@ -118,7 +118,7 @@ pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> V
             ("{", members.iter().flat_map(member).collect(), "}")
         }
         _ => {
-            let text = Marked::of(value).unwrap_or_default();
+            let text = Marked::from_value(value).unwrap_or_default();
             let json = if breaks_json { long_line::json_lines(&text) } else { None };
             match json {
                 Some(json) => (JSON_NOTE, lines(&json), ""),
@@ -135,7 +135,7 @@ pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> V
 
 /// Whether a value is a string of JSON that is too long for its one line.
 pub(super) fn has_long_json(value: &Value) -> bool {
-    Marked::of(value).is_some_and(|text| text.len() > WIDTH && long_line::json_lines(&text).is_some())
+    Marked::from_value(value).is_some_and(|text| text.len() > WIDTH && long_line::json_lines(&text).is_some())
 }
 
 /// One line of a [`Marked`] multi-line string: as it is, or quoted if it would hide something.

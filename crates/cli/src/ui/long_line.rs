@@ -31,7 +31,7 @@ struct Characters<'t> {
 }
 
 impl<'t> Characters<'t> {
-    fn of(text: &'t str) -> Self {
+    fn from_text(text: &'t str) -> Self {
         let mut is_in_marker = false;
         let starts = text.char_indices().filter_map(|(at, letter)| {
             let begins = !is_in_marker;
@@ -56,8 +56,8 @@ impl<'t> Characters<'t> {
 
 /// Splits two lines into their differences and the equal parts between them.
 pub(super) fn stretches<'t>(old: &'t str, new: &'t str) -> Vec<Stretch<'t>> {
-    let old = Characters::of(old);
-    let new = Characters::of(new);
+    let old = Characters::from_text(old);
+    let new = Characters::from_text(new);
     let mut stretches = Vec::new();
     let mut shown = 0;
     for [from, to] in differences(&old, &new) {

@@ -68,7 +68,7 @@ pub(super) struct Marked;
 
 impl Marked {
     /// A string, or a partly known one; `None` for any other value.
-    pub(super) fn of(value: &Value) -> Option<Cow<'_, str>> {
+    pub(super) fn from_value(value: &Value) -> Option<Cow<'_, str>> {
         if let Some(text) = value.as_str() {
             return Some(Self::plain(text));
         }

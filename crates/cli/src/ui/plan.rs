@@ -102,7 +102,7 @@ enum Listing {
 }
 
 impl Listing {
-    fn of(action: &ShownAction) -> Self {
+    fn from_action(action: &ShownAction) -> Self {
         match action {
             ShownAction::Create => Self::New,
             _ if action.as_str() == INVOKE => Self::Arguments,
@@ -133,7 +133,7 @@ pub(crate) fn print_changes(planned: &Plan, options: Options<'_>) -> bool {
 
 /// Prints the counts of a plan, and names the objects that it deletes or replaces.
 pub(crate) fn print_summary(planned: &Plan) {
-    let closing = Summary::of(planned).closing(Styles::new());
+    let closing = Summary::from_plan(planned).closing(Styles::new());
     super::write(format_args!("{}", wrap::lines(&closing, terminal_width(stderr()))));
 }
 
@@ -323,7 +323,7 @@ fn render_in_parts(
 ) -> (String, bool) {
     let all: Vec<Change<'_>> =
         super::plan_order::by_module(&planned.changes).into_iter().map(Change).collect();
-    let summary = Summary::of(planned);
+    let summary = Summary::from_plan(planned);
     let is_listed = |change: &&Change<'_>| {
         change.action() != ShownAction::NoOp && (options.all_properties || !releases::is_summed_up(change.0))
     };
@@ -334,7 +334,7 @@ fn render_in_parts(
         source: options.source,
         style,
         names_stacks: summary.stacks.len() > 1,
-        targets: TargetsInUse::of(planned),
+        targets: TargetsInUse::from_plan(planned),
         screen: frame.screen,
         margin: 0,
         lists_creates: options.all_properties || creates <= MAX_DETAILED_CREATES,
@@ -576,7 +576,7 @@ impl PlanText<'_> {
         if action == ShownAction::Read {
             self.write_arguments(named);
         } else {
-            self.write_properties(&named, Listing::of(&action));
+            self.write_properties(&named, Listing::from_action(&action));
         }
         if let Some(summary) = summary {
             self.write_note(&summary, Style::new());
@@ -629,7 +629,7 @@ impl PlanText<'_> {
         } else if action == ShownAction::Delete {
             self.write_old_values(&named);
         } else if action != ShownAction::Create || self.lists_creates {
-            self.write_properties(&named, Listing::of(&action));
+            self.write_properties(&named, Listing::from_action(&action));
         }
         self.margin = 0;
         let inner = std::mem::replace(&mut self.text, outer);
@@ -682,7 +682,7 @@ impl PlanText<'_> {
         if self.is_spaced {
             let mut change = output_references::marked(setting);
             change.place = None;
-            self.write_properties(&[("value".to_owned(), &change)], Listing::of(&action));
+            self.write_properties(&[("value".to_owned(), &change)], Listing::from_action(&action));
         }
     }
 
@@ -931,7 +931,7 @@ mod tests {
         });
         let planned = crate::ui::sample_plan(&planned);
         let (changes, _) = render(&planned, Options::default(), Styles::new(), Some(80));
-        let shown = changes + &wrap::lines(&Summary::of(&planned).closing(Styles::new()), Some(80));
+        let shown = changes + &wrap::lines(&Summary::from_plan(&planned).closing(Styles::new()), Some(80));
         let shown = anstream::adapter::strip_str(&shown).to_string();
         assert!(shown.lines().all(|line| columns(line) <= 80) && !shown.contains("hash"), "{shown}");
         insta::assert_snapshot!(shown);

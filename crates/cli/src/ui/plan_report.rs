@@ -36,7 +36,7 @@ pub(crate) fn print(
     };
     let (text, changed) = plan::render(&planned.plan, options, Styles::new(), screen);
     let is_coloured = anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never;
-    let summary = Summary::of(&planned.plan);
+    let summary = Summary::from_plan(&planned.plan);
     let closing = || wrap::lines(&summary.closing(Styles::new()), screen);
     json::print_text(&match format {
         PlanFormat::Text if is_coloured => text + &closing(),

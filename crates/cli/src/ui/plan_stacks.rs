@@ -18,7 +18,7 @@ pub(crate) type StackLine = (String, String);
 
 /// The stacks that a plan changes.
 pub(crate) fn changed(planned: &Plan) -> BTreeSet<&str> {
-    Summary::of(planned).stacks
+    Summary::from_plan(planned).stacks
 }
 
 /// The changes that move a resource to another stack, each after the stack that loses it.
@@ -119,7 +119,7 @@ mod tests {
 
     fn text(planned: &Value) -> String {
         let planned: Plan = crate::ui::sample_plan(planned);
-        let summary = Summary::of(&planned);
+        let summary = Summary::from_plan(&planned);
         let text = summary.heading(Coverage::Everything, Styles::new()) + &summary.closing(Styles::new());
         strip_str(&text).to_string()
     }

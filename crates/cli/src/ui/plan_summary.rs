@@ -44,7 +44,7 @@ enum Risk {
 }
 
 impl Risk {
-    fn of(action: &ShownAction) -> Option<Self> {
+    fn from_action(action: &ShownAction) -> Option<Self> {
         match action {
             ShownAction::Replace => Some(Self::Replace),
             ShownAction::Delete | ShownAction::ReplaceCleanup => Some(Self::Delete),
@@ -108,7 +108,7 @@ pub(super) struct TargetChange<'a> {
 
 impl<'a> Summary<'a> {
     /// Collects the settings, the stacks and the creates that the summary needs from a plan.
-    pub(super) fn of(planned: &'a Plan) -> Self {
+    pub(super) fn from_plan(planned: &'a Plan) -> Self {
         let changed = || planned.changes.iter().filter(|change| !change.effect.shown_action.is_unchanged());
         let mut settings: Vec<&SettingChange> =
             planned.settings.iter().filter(|setting| !is_bookkeeping(setting)).collect();
@@ -277,7 +277,7 @@ impl<'a> Summary<'a> {
                     let object = ObjectAtRisk { type_name: "Helm release", name: release, note };
                     found.entry(Risk::Warning).or_default().push(object);
                 }
-            } else if let Some(risk) = Risk::of(action).or(is_warned_of.then_some(Risk::Warning)) {
+            } else if let Some(risk) = Risk::from_action(action).or(is_warned_of.then_some(Risk::Warning)) {
                 // The label belongs to the replacement, which stays.
                 let is_old = matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained);
                 let name = match self.target_change(change) {
@@ -313,7 +313,7 @@ impl<'a> Summary<'a> {
                     ShownAction::Adopt if inner.destroys => ShownAction::Overwrite,
                     action => action,
                 };
-                if let Some(risk) = Risk::of(&action) {
+                if let Some(risk) = Risk::from_action(&action) {
                     let name = format!("{label}/{}", inner.address);
                     found.entry(risk).or_default().push(ObjectAtRisk {
                         type_name,
@@ -417,7 +417,7 @@ fn wrapped(mut names: &[&str], most: usize) -> Vec<String> {
 
 /// Whether an action deletes an object. A replacement does.
 fn deletes(action: &ShownAction) -> bool {
-    Risk::of(action).is_some_and(Risk::deletes)
+    Risk::from_action(action).is_some_and(Risk::deletes)
 }
 
 /// The stack that a change moves its resource out of.
@@ -487,11 +487,13 @@ mod tests {
     }
 
     fn heading(planned: &Value) -> String {
-        strip_str(&Summary::of(&plan(planned)).heading(Coverage::Everything, Styles::new())).to_string()
+        strip_str(&Summary::from_plan(&plan(planned)).heading(Coverage::Everything, Styles::new()))
+            .to_string()
     }
 
     fn closing(changes: &[Value]) -> String {
-        strip_str(&Summary::of(&plan(&json!({ "changes": changes }))).closing(Styles::new())).to_string()
+        strip_str(&Summary::from_plan(&plan(&json!({ "changes": changes }))).closing(Styles::new()))
+            .to_string()
     }
 
     #[test]
@@ -521,7 +523,7 @@ mod tests {
         let planned =
             plan(&json!({ "changes": [change("replace", "File", "a"), change("update", "File", "b")] }));
         let style = Styles::new();
-        let text = Summary::of(&planned).closing(style);
+        let text = Summary::from_plan(&planned).closing(style);
         for red in ["1 to replace", "replace  File  a"] {
             assert!(text.contains(&red.style(style.error).to_string()), "{text:?}");
         }

@@ -14,7 +14,7 @@ pub(super) struct TargetsInUse<'a> {
 }
 
 impl<'a> TargetsInUse<'a> {
-    pub(super) fn of(planned: &'a Plan) -> Self {
+    pub(super) fn from_plan(planned: &'a Plan) -> Self {
         let mut targets = Self::default();
         for change in planned.changes.iter().filter(|change| change.stack.as_deref() != Some(TARGET_STACK)) {
             for target in change.details.target.iter().chain(&change.details.new_target) {

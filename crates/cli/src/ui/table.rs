@@ -23,7 +23,7 @@ pub(crate) fn of_items<'v>(
 }
 
 /// Rows as a table, or a sentence if there are none. The cells are made safe for a terminal.
-pub(crate) fn of<const N: usize>(
+pub(crate) fn render_or_say<const N: usize>(
     columns: [&str; N],
     rows: impl IntoIterator<Item = [String; N]>,
     nothing: &str,
@@ -32,7 +32,7 @@ pub(crate) fn of<const N: usize>(
     if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows, room()) }
 }
 
-/// Like [`of`], for cells that must stay whole. The columns that do not fit follow below each row, apart from the `usual`
+/// Like [`render_or_say`], for cells that must stay whole. The columns that do not fit follow below each row, apart from the `usual`
 /// values, which are given with their columns.
 pub(crate) fn uncut<const N: usize>(
     columns: [&str; N],

@@ -23,14 +23,16 @@ pub(crate) fn packages(catalog: &Catalog) -> String {
             rows.push([name.clone(), count.to_string(), config]);
         }
     }
-    let table = table::of(["package", "types", "target settings"], rows, "no plugins are installed");
+    let table =
+        table::render_or_say(["package", "types", "target settings"], rows, "no plugins are installed");
     format!("{table}\nTo find a type, run `formwork types WORDS`, as in `formwork types file`.\n")
 }
 
 /// The first matches of a query.
 pub(crate) fn matches(entries: &[&Entry], most: usize) -> String {
     let row = |entry: &&Entry| [entry.familiar_name(), entry.module.clone()];
-    let mut page = table::of(["type", "module"], entries.iter().take(most).map(row), "no type matches");
+    let mut page =
+        table::render_or_say(["type", "module"], entries.iter().take(most).map(row), "no type matches");
     if entries.len() > most {
         let _ = writeln!(page, "… and {} more: add a word, or pass `--all`", entries.len() - most);
     }

@@ -200,7 +200,7 @@ impl DiffWriter {
 
     /// Whether two values are compared part by part.
     fn is_nested(&self, old: &Value, new: &Value) -> bool {
-        let (Some(was), Some(is)) = (Marked::of(old), Marked::of(new)) else {
+        let (Some(was), Some(is)) = (Marked::from_value(old), Marked::from_value(new)) else {
             return members(old).is_some() && members(new).is_some() || old.is_array() && new.is_array();
         };
         let is_long = || was.len().min(is.len()) > LONG || Self::as_json(old, new).is_some();
@@ -210,7 +210,7 @@ impl DiffWriter {
 
     /// Two strings of JSON with line breaks, if either is too long without.
     fn as_json(old: &Value, new: &Value) -> Option<[String; 2]> {
-        let lines = |value: &Value| long_line::json_lines(&Marked::of(value)?);
+        let lines = |value: &Value| long_line::json_lines(&Marked::from_value(value)?);
         if !has_long_json(old) && !has_long_json(new) {
             return None;
         }
@@ -317,7 +317,7 @@ impl DiffWriter {
     /// Writes the difference of two long strings: by line if they are JSON or have several lines, else by character.
     fn write_strings(&mut self, old: &Value, new: &Value, indent: usize) {
         let first = self.all.len();
-        let [was, is] = [old, new].map(|value| Marked::of(value).unwrap_or_default());
+        let [was, is] = [old, new].map(|value| Marked::from_value(value).unwrap_or_default());
         let json = if self.extent == Extent::Excerpt { Self::as_json(old, new) } else { None };
         match json {
             Some([was, is]) => {

@@ -49,7 +49,7 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
         for _ in 0..JOBS {
             scope.spawn(|| {
                 while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let report = run(&stage, &Sequence::of(*seed));
+                    let report = run(&stage, &Sequence::from_seed(*seed));
                     if !report.violations.is_empty() {
                         broken.lock().unwrap_or_else(PoisonError::into_inner).push(report);
                     }

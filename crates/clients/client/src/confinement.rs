@@ -30,8 +30,8 @@ pub struct Confinement {
     /// Whether the result is only a preview. Then no schema is restored or fetched, no plugin starts, and RSA keys are
     /// placeholders.
     pub is_preview: bool,
-    /// Whether an environment variable that is hidden or not set reads as [`STAND_IN`].
-    pub(crate) has_stand_ins: bool,
+    /// Whether an environment variable that is hidden or not set reads as [`DUMMY_VALUE`].
+    pub(crate) has_dummy_values: bool,
 }
 
 impl Confinement {
@@ -53,8 +53,8 @@ impl fmt::Debug for Confinement {
     }
 }
 
-/// The stand-in for a value without a type. It serves as a name and as a number.
-pub(crate) const STAND_IN: &str = "1";
+/// The dummy value for a value without a type. It serves as a name and as a number.
+pub(crate) const DUMMY_VALUE: &str = "1";
 
 /// The phrase by which an error message says that the confinement is its cause.
 pub(crate) const REFUSED: &str = "in a confined evaluation";

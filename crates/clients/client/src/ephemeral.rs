@@ -105,7 +105,7 @@ pub(crate) fn take_from(
         let mut values = EphemeralValues {
             target: Some(root.target.to_string()),
             source: Some(description.source.clone()),
-            workspace: CallView::of(&root.properties).workspace().map(str::to_owned),
+            workspace: CallView::new(&root.properties).workspace().map(str::to_owned),
             ..description.ephemeral.clone()
         };
         let mut properties: IndexMap<Arc<str>, Expr> =
@@ -147,7 +147,7 @@ pub(crate) fn description_of<'d>(
     properties: &Expr,
     described: &[&'d RootDescription],
 ) -> Option<&'d RootDescription> {
-    let call = CallView::of(properties);
+    let call = CallView::new(properties);
     let files =
         properties.at(&Path::of(["variableFiles"])).and_then(|files| literal(&files)).unwrap_or_default();
     let has_files = |root: &&RootDescription| {

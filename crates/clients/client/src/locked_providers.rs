@@ -56,7 +56,7 @@ pub struct Provenance {
 
 impl Provenance {
     /// The provenance of an indexed plugin, if it is a provider's.
-    pub fn of(index: &PluginIndex) -> Option<Self> {
+    pub fn from_index(index: &PluginIndex) -> Option<Self> {
         Self::deserialize(&index.provenance).ok()
     }
 

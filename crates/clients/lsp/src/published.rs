@@ -75,7 +75,7 @@ impl Published {
             &PublishDiagnosticsParams {
                 uri: documents.uri_of(file),
                 version: None,
-                diagnostics: self.of(documents, file),
+                diagnostics: self.diagnostics(documents, file),
             },
         )
     }
@@ -92,7 +92,7 @@ impl Published {
         if diagnostics.is_empty()
             && let Some(file) = &document.path
         {
-            diagnostics = self.of(documents, file);
+            diagnostics = self.diagnostics(documents, file);
         }
         send(
             output,
@@ -105,7 +105,7 @@ impl Published {
     }
 
     /// The findings in a file, as the protocol's diagnostics and without duplicates.
-    fn of(&self, documents: &Documents, file: &Path) -> Vec<Diagnostic> {
+    fn diagnostics(&self, documents: &Documents, file: &Path) -> Vec<Diagnostic> {
         let mut all = Vec::new();
         // Several formae may share a module.
         for diagnostic in self.in_file(file).take(MAX_SHOWN).map(|finding| diagnostic(documents, finding)) {

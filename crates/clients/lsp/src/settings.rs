@@ -56,7 +56,7 @@ pub(crate) struct EditorCapabilities {
 impl EditorCapabilities {
     /// Reads the capabilities that the editor has sent. Each is read separately, so that an unknown or malformed one
     /// cannot fail the start.
-    pub(crate) fn of(capabilities: &Value) -> Self {
+    pub(crate) fn from_json(capabilities: &Value) -> Self {
         let has = |pointer: &str| capabilities.pointer(pointer) == Some(&Value::Bool(true));
         let has_markdown = |pointer: &str| {
             capabilities

@@ -252,7 +252,7 @@ impl View<'_> {
             let entries = self.entries(base, &directory);
             let is_top = directory.matches('/').count() == 1;
             let versions = if is_top {
-                SchemaManifest::of(entries.iter().filter_map(|name| name.strip_suffix('/')))
+                SchemaManifest::from_directories(entries.iter().filter_map(|name| name.strip_suffix('/')))
             } else {
                 None
             };

@@ -70,7 +70,7 @@ impl Consent {
         *stage = Stage::Planned;
         let response = call.input_responses.as_ref().and_then(|all| all.get(KEY));
         let response = response.and_then(|value| ElicitResult::deserialize(value).ok());
-        Ok(Some(Question::of(plan).judge(response.as_ref())))
+        Ok(Some(Question::from_plan(plan).judge(response.as_ref())))
     }
 
     /// Asks the person whether to apply a plan. Depending on the protocol's revision, it waits for the answer, or
@@ -86,7 +86,7 @@ impl Consent {
         if !modes.is_some_and(|modes| modes.form.is_some() || modes.url.is_none()) {
             return Ok(ConsentAnswer::Unasked);
         }
-        let question = Question::of(plan);
+        let question = Question::from_plan(plan);
         let request = question.request()?;
         // In the revision without `initialize`, the question is the call's result, and the answer comes with the next
         // call.
@@ -122,7 +122,7 @@ struct Question {
 
 impl Question {
     /// Writes the question for a plan: its stacks, its counts, and a line for each change, with the risky ones first.
-    fn of(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
+    fn from_plan(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
         let changes = plans::changes(result);
         let settings = &result.plan.settings;
         let is_risky = |change: &Change| {

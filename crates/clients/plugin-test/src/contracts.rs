@@ -71,7 +71,7 @@ pub(crate) fn attempts(scenarios: &[Scenario]) -> Result<Vec<Attempt>, ScenarioE
             if is_new || settings.is_some() {
                 let secrets = secrets_of_target(scenario, declaration)?;
                 let settings = settings.unwrap_or_default();
-                attempts.push(Attempt::of(scenario, label, declaration, settings, secrets));
+                attempts.push(Attempt::new(scenario, label, declaration, settings, secrets));
             }
         }
     }
@@ -112,7 +112,7 @@ fn properties_of(declaration: &Json) -> Json {
 
 impl Attempt {
     /// Derives the test data for a resource: its properties, their updated form, and those of further objects.
-    fn of(
+    fn new(
         scenario: &Scenario,
         label: &str,
         declaration: &Json,

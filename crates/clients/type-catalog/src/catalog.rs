@@ -266,7 +266,7 @@ fn entries(package: &str, uri: &str, module: &Module, may_configure: bool) -> Ve
         let name = module.doc.strip_prefix(*start)?.split('`').next()?;
         Some((name, *kind))
     });
-    let import = Import::of(uri);
+    let import = Import::from_uri(uri);
     let mut entries = Vec::new();
     for class in &module.classes {
         let mut search_name = SearchName::of_module(uri);

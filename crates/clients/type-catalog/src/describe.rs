@@ -165,7 +165,7 @@ impl Catalog {
         let res = res.map(|position| fields.remove(position));
         let references = res.as_ref().and_then(|field| field.shape.block());
         let references = references.map(|class| attributes(&resolver, class)).unwrap_or_default();
-        let import = Import::of(&class.uri);
+        let import = Import::from_uri(&class.uri);
         let mut description = Description {
             entry,
             subject,

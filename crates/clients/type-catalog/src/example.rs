@@ -18,7 +18,7 @@ pub(crate) struct Import<'a> {
 impl<'a> Import<'a> {
     /// The import of a URI, with the alias `DIRECTORY_NAME`. A package's main module, such as `@aws/aws.pkl`, gets
     /// none.
-    pub(crate) fn of(uri: &'a str) -> Self {
+    pub(crate) fn from_uri(uri: &'a str) -> Self {
         let mut parts = uri.trim_start_matches('@').rsplit('/');
         let name = pkl_parser::import_name(uri);
         let directory = parts.nth(1).unwrap_or_default();
@@ -54,7 +54,7 @@ pub(crate) fn forma(
     let mut modules: Vec<&str> = config.into_iter().chain(resource).map(|class| class.uri.as_str()).collect();
     modules.dedup();
     for uri in modules {
-        let _ = writeln!(text, "{}", Import::of(uri).line());
+        let _ = writeln!(text, "{}", Import::from_uri(uri).line());
     }
     text.push('\n');
     let mut listed = String::new();
@@ -65,7 +65,7 @@ pub(crate) fn forma(
             field.is_required() || field.has_hint("createOnly") && field.property.default.is_none()
         });
         let body = if body.is_empty() { body } else { format!("\n{body}  ") };
-        let name = Import::of(&config.uri).class(&config.class().name);
+        let name = Import::from_uri(&config.uri).class(&config.class().name);
         let _ = writeln!(
             text,
             "local myTarget = new formae.Target {{\n  label = \"my-target\"\n  config = new {name} {{{body}}}\n}}\n"
@@ -74,7 +74,7 @@ pub(crate) fn forma(
         target = "  target = myTarget.res\n";
     }
     if let Some(class) = resource {
-        let name = Import::of(&class.uri).class(&class.class().name);
+        let name = Import::from_uri(&class.uri).class(&class.class().name);
         let body = body(resolver, class, 1, Field::is_required);
         let _ =
             writeln!(text, "local myResource = new {name} {{\n  label = \"my-resource\"\n{target}{body}}}\n");

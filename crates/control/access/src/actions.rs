@@ -70,7 +70,7 @@ impl Access {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` for a type without routes.
-    pub fn of(catalog: &TypeCatalog, type_name: &TypeName) -> Result<Self, ControlError> {
+    pub fn from_type(catalog: &TypeCatalog, type_name: &TypeName) -> Result<Self, ControlError> {
         let missing = || ControlError::new(ErrorCode::ResourceNotFound, format!("No such type: {type_name}"));
         let route = rest_routes().iter().find(|route| route.type_name == type_name.as_str());
         let route = route.ok_or_else(missing)?;
@@ -294,7 +294,7 @@ pub fn deleting<'a>(
     principal: &Principal,
     object: &'a StoredObject,
 ) -> Option<AccessRequest<'a>> {
-    let access = Access::of(catalog, &object.type_name.as_str().into()).ok()?;
+    let access = Access::from_type(catalog, &object.type_name.as_str().into()).ok()?;
     access.writing(principal, Verb::Delete, object.project.as_ref(), Target::Stored(object)).ok()
 }
 

@@ -42,7 +42,7 @@ struct Actor {
 impl Actor {
     /// Decodes a stored object as an actor. `None` for any other type of object, and for a damaged one, which must not
     /// make the log unreadable.
-    fn of(object: StoredObject) -> Option<Self> {
+    fn from_object(object: StoredObject) -> Option<Self> {
         let type_name = object.type_name.clone();
         match type_name.as_str() {
             users::TYPE => {
@@ -64,7 +64,7 @@ impl Actor {
                 })
             }
             _ => {
-                let key = reported(ApiKeyRecord::of(&object))??;
+                let key = reported(ApiKeyRecord::from_object(&object))??;
                 Some(Self {
                     kind: "api_key",
                     name: object.doc["properties"]["name"].as_str().unwrap_or_default().to_owned(),
@@ -124,7 +124,7 @@ impl<'a> Callers<'a> {
 
     /// The actor with this id, unless it is confined to another project.
     async fn visible(&self, id: &str) -> Result<Option<Actor>, ControlError> {
-        let actor = self.reader.object(id).await?.and_then(Actor::of);
+        let actor = self.reader.object(id).await?.and_then(Actor::from_object);
         Ok(actor.filter(|actor| actor.project.as_ref().is_none_or(|project| project == self.project)))
     }
 }

@@ -77,7 +77,7 @@ impl AuditKind {
     }
 
     /// Classifies an audit record by its action and its details.
-    fn of(record: &AuditRecord) -> Self {
+    fn from_record(record: &AuditRecord) -> Self {
         let detail = &record.detail;
         if !record.allowed && detail["code"] == ErrorCode::ApprovalRequired.as_str() {
             return Self::Unapproved;
@@ -129,7 +129,7 @@ impl AuditFilter {
 
     /// Whether a record meets every condition except the one on its caller.
     fn accepts_record(&self, record: &AuditRecord) -> bool {
-        self.kind.is_none_or(|kind| kind == AuditKind::of(record))
+        self.kind.is_none_or(|kind| kind == AuditKind::from_record(record))
             && self.accepts_stack(record)
             && self.allowed.is_none_or(|allowed| allowed == record.allowed)
             && self.until.is_none_or(|until| record.at < until)
@@ -223,7 +223,7 @@ impl AuditLog {
                     }
                     let stack = stack_of(&record).map(str::to_owned);
                     items.push(AuditEvent {
-                        kind: AuditKind::of(&record),
+                        kind: AuditKind::from_record(&record),
                         stack,
                         caller,
                         entry: record.into(),

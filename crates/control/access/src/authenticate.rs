@@ -84,7 +84,7 @@ impl Directory for PlatformDirectory {
 
     /// Decodes a stored object as an API key; `None` for another type.
     fn api_key(&self, object: &StoredObject) -> Result<Option<ApiKey>, UnreadableRecord> {
-        Ok(ApiKeyRecord::of(object)?.map(api_key))
+        Ok(ApiKeyRecord::from_object(object)?.map(api_key))
     }
 
     /// The document of a stored access policy; `None` for another type.

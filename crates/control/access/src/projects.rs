@@ -46,8 +46,8 @@ impl Record for ProjectDoc {
 
 impl Project {
     /// Decodes a stored project.
-    pub fn of(object: StoredObject) -> Result<Self, ControlError> {
-        let settings = ProjectSettings::of(&object)?;
+    pub fn from_object(object: StoredObject) -> Result<Self, ControlError> {
+        let settings = ProjectSettings::from_project(&object)?;
         let StoredRecord { id, doc, created_at, updated_at, .. } = ProjectDoc::decode(object)?;
         Ok(Self { id: id.into(), name: doc.name, settings, created_at, updated_at })
     }
@@ -69,12 +69,12 @@ pub async fn project_ids(services: &Services) -> Result<Vec<ProjectId>, ControlE
 /// The settings of a project, or the defaults if it does not exist.
 pub async fn project_settings(services: &Services, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
     let found = services.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
-    Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
+    Ok(found.map(|object| ProjectSettings::from_project(&object)).transpose()?.unwrap_or_default())
 }
 
 pub async fn load_project(services: &Services, id: &ProjectId) -> Result<Project, ControlError> {
     let found = services.reader.object(id.as_str()).await?;
-    found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
+    found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::from_object)
 }
 
 /// Checks that a project exists. A write checks again in its own transaction.
@@ -107,7 +107,7 @@ pub(crate) async fn projects_auditing_reads(
         offset += page.items.len();
         let last = page.items.len() < BATCH;
         for object in page.items.into_iter().filter(|object| is_asked(&object.id)) {
-            if ProjectSettings::of(&object)?.audit_reads_enabled {
+            if ProjectSettings::from_project(&object)?.audit_reads_enabled {
                 audited.push(ProjectId::from(object.id));
             }
         }

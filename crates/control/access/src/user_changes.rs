@@ -148,7 +148,7 @@ impl Users {
             let username = user.as_ref().map(UserRecord::username);
             let detail = serde_json::json!({ "username": username, "credentials_ended": ended.len() });
             let record = permit.record(id, detail);
-            let caller = Caller::of(principal);
+            let caller = Caller::from_principal(principal);
             let id = ActorId::from(id);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // A damaged user cannot log in, and so is not the last admin.
@@ -222,7 +222,7 @@ impl Users {
         let CheckedChange { seen, role, password, ci_accounts } = change;
         let id = seen.id().clone();
         let now = self.services.clock.now();
-        let caller = Caller::of(principal);
+        let caller = Caller::from_principal(principal);
         let sets_password = password.is_some();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if let Some(accounts) = ci_accounts {
@@ -278,7 +278,7 @@ struct Caller {
 }
 
 impl Caller {
-    fn of(principal: &Principal) -> Self {
+    fn from_principal(principal: &Principal) -> Self {
         Self {
             owner: principal.owner.clone(),
             is_admin_by_rule: principal.is_admin() && !principal.via.rules.is_empty(),

@@ -6,7 +6,7 @@ use crate::authorise::{self, check_project_exists, forbidden_all};
 use formwork_core_model::{ErrorCode, Json, ProjectId};
 use formwork_iam::Context;
 use formwork_identity::Principal;
-use formwork_platform::{Companion, shown_properties};
+use formwork_platform::{CallHooks, shown_properties};
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject};
@@ -29,7 +29,7 @@ pub struct CheckedObject {
     pub catalog: Arc<TypeCatalog>,
 }
 
-impl Companion for WriteCheck {
+impl CallHooks for WriteCheck {
     /// The event triggers whose firings led to this write, from its audit record.
     fn causes(&self) -> Vec<String> {
         serde_json::from_value(self.record.detail[formwork_identity::Via::CAUSED_BY].clone())
@@ -124,7 +124,8 @@ impl CheckedObject {
             message,
             meta,
         };
-        let access = Access::of(&self.catalog, &self.object.type_name.as_str().into()).map_err(refused)?;
+        let access =
+            Access::from_type(&self.catalog, &self.object.type_name.as_str().into()).map_err(refused)?;
         let request = access.taking(&self.principal, action.to_owned(), &self.object);
         match retagging(&self.principal, &request, Context::of_properties(&shown_properties(changed))) {
             Some(request) if !authorise::may(&self.principal, &request) => {

@@ -14,7 +14,7 @@ pub(crate) struct Activity {
 }
 
 impl Activity {
-    pub(crate) async fn of(reader: &dyn Reader, project: &ProjectId) -> Result<Self, StoreError> {
+    pub(crate) async fn new(reader: &dyn Reader, project: &ProjectId) -> Result<Self, StoreError> {
         let latest =
             reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number);
         let mut open = reader.open_operations().await?;

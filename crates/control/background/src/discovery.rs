@@ -130,10 +130,10 @@ impl Discovery {
             let project = self.authoriser.project_to_write(principal, project, ACTION).await?;
             authorise::check_allowed(principal, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
-            let clearance =
+            let caller =
                 self.pipeline.authoriser.authorise(principal, &project, Purpose::Apply, named).await?;
             // The targets that the caller may not use are treated as if they did not exist.
-            let mut closed = clearance.closed_targets(Purpose::Apply).await?;
+            let mut closed = caller.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(
                     formwork_commands::records::selection::targets_of_others(
@@ -246,14 +246,14 @@ impl Discovery {
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
-        let clearance =
+        let caller =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
         let earlier = self.earlier_docs(project, target).await?;
-        let mut request = self.discover_request(clearance, project, target, &earlier, secrets).await?;
+        let mut request = self.discover_request(caller, project, target, &earlier, secrets).await?;
         // The request has chosen the provider's version, and with it the types.
         let types = selected(self.services.catalog.types_at(target), patterns);
         request.types.clone_from(&types.listed);
-        let discoveries = self.pipeline.observer.discover(clearance, request).await?;
+        let discoveries = self.pipeline.observer.discover(caller, request).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.services.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -265,7 +265,7 @@ impl Discovery {
         // Only the records of types that were listed in full are removed.
         let mut complete: BTreeSet<TypeName> = types.listed.iter().cloned().collect();
         complete.retain(|name| !discoveries.unlistable.contains(name));
-        let mut coverage = TargetCoverage::of(target.label.as_str(), types, &discoveries);
+        let mut coverage = TargetCoverage::new(target.label.as_str(), types, &discoveries);
         // Such a type has no objects of its own: its effects on those that it covers are found singly.
         if !coverage.types.listed.is_empty() {
             coverage.types.unlistable.retain(|name| self.services.catalog.hints().coverage(name).is_empty());
@@ -275,9 +275,10 @@ impl Discovery {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, caller);
         let nested = self.nested_roots(target).await?;
-        for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
+        for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::from_discovered(target, found))
+        {
             withhold_content(&mut doc, self.services.catalog.hints());
             if nested.is_in_inner(&doc) || !doc.is_unmanaged(project, &mut scopes).await? {
                 continue;
@@ -297,7 +298,7 @@ impl Discovery {
         coverage.types.listed.retain(|name| complete.contains(name));
         coverage.defaults = docs.iter().filter(|doc| doc.is_default).count();
         all.coverage.push(coverage);
-        all.found.extend(docs.iter().map(FoundResource::of));
+        all.found.extend(docs.iter().map(FoundResource::from_record));
         self.store_found(project, target, complete, &docs).await
     }
 
@@ -454,7 +455,7 @@ impl Discovery {
 }
 
 impl FoundResource {
-    fn of(doc: &UnmanagedDoc) -> Self {
+    fn from_record(doc: &UnmanagedDoc) -> Self {
         Self {
             target: doc.target.to_string(),
             type_name: doc.type_name.clone(),

@@ -29,7 +29,7 @@ pub struct TargetCoverage {
 }
 
 impl TargetCoverage {
-    pub(crate) fn of(target: &str, mut types: TargetTypes, scan: &Discoveries) -> Self {
+    pub(crate) fn new(target: &str, mut types: TargetTypes, scan: &Discoveries) -> Self {
         types.unlistable.extend(types.listed.iter().filter(|name| scan.unlistable.contains(name)).cloned());
         types.listed.retain(|name| !scan.unlistable.contains(name) && !scan.excluded.contains(name));
         Self {

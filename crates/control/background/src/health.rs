@@ -142,7 +142,7 @@ enum Reaping {
 /// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
 /// result for an unrecognised setting.
 fn outage_limit(target: &Row) -> Option<u64> {
-    let Some(reaping) = TargetView::of(&target.current.as_ref()?.sent).reaping() else {
+    let Some(reaping) = TargetView::new(&target.current.as_ref()?.sent).reaping() else {
         return Some(DEFAULT_OUTAGE_LIMIT);
     };
     let Reaping::After { max_unreachable_seconds } = Reaping::deserialize(reaping.into_plain()?).ok()?;

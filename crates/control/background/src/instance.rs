@@ -96,7 +96,7 @@ impl Instance {
     ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
         Box::pin(async move {
             let pending = self.services.runs.pending_undos(id).await?;
-            Ok(pending.map(|(plan, undos)| PendingRollback::of(&plan, undos)).unwrap_or_default())
+            Ok(pending.map(|(plan, undos)| PendingRollback::from_plan(&plan, undos)).unwrap_or_default())
         })
     }
 
@@ -132,7 +132,7 @@ impl Instance {
     /// # Errors
     /// The store fails.
     pub fn owes_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(RestoreNote::of(&*self.services.reader, apply).await?.is_some()) })
+        Box::pin(async move { Ok(RestoreNote::for_apply(&*self.services.reader, apply).await?.is_some()) })
     }
 
     /// The report on the restore of an apply; `None` unless that has failed with `--on-failure restore`.
@@ -167,7 +167,7 @@ impl Instance {
 
     /// Whether this process is going to restore an apply if that fails, or is planning such a restore.
     pub fn attends_apply(&self) -> bool {
-        !self.services.attendance.is_empty()
+        !self.services.pending_restores.is_empty()
     }
 
     /// Resumes one interrupted operation. Returns `None` if another process was first, or it can't be read.

@@ -29,7 +29,7 @@ impl ManagedSecrets {
         project: &ProjectId,
         hints: &PluginHints,
     ) -> Result<(), ControlError> {
-        let now = Activity::of(reader, project).await?;
+        let now = Activity::new(reader, project).await?;
         let rows: Vec<Row> = match self.changed_stacks(reader, project, &now).await? {
             Some(stacks) => reader.rows_of_stacks(&stacks).await?,
             None => locator.rows_of(project).await?,

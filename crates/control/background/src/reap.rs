@@ -14,7 +14,7 @@ use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
 };
-use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_engine::{Reachability, Share};
@@ -100,18 +100,18 @@ impl Reaper {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(principal, project, DESTROY).await?;
             authorise::check_allowed(principal, &stack_request(DESTROY, &project, "*"))?;
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, Purpose::Destroy, Effects::default())
                 .await?;
             // Skip the targets that the caller may not use.
-            let closed = clearance.closed_targets(Purpose::Destroy).await?;
+            let closed = caller.closed_targets(Purpose::Destroy).await?;
             let mut targets = self.services.reader.rows(&target_stack(&project)).await?;
             targets.retain(|row| !closed.contains(row.label.as_str()));
             let mut due = Vec::new();
             for target in targets.iter().filter(|row| row.current.is_some()) {
-                if due.len() < MAX_TARGETS && self.is_to_be_reaped(clearance, &project, target).await? {
+                if due.len() < MAX_TARGETS && self.is_to_be_reaped(caller, &project, target).await? {
                     due.push(target.clone());
                 }
             }
@@ -124,7 +124,7 @@ impl Reaper {
             let operation = self
                 .redeclarer
                 .redeclare(
-                    clearance,
+                    caller,
                     marked_as_reaped(&project, rebuild_declarations(&self.services, &project, &due).await?),
                     &due,
                     named,
@@ -137,7 +137,7 @@ impl Reaper {
     /// Probes an unreachable target again. Returns whether it has exceeded its limit and none of its stacks is locked.
     async fn is_to_be_reaped(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {
@@ -160,7 +160,7 @@ impl Reaper {
         let seen = self
             .pipeline
             .observer
-            .observe_with(clearance, project, probes, std::slice::from_ref(target), Share::Spare)
+            .observe_with(caller, project, probes, std::slice::from_ref(target), Share::Spare)
             .await?;
         let reachability = seen.values().map(Reachability::from).max();
         self.health.sample(project, target, reachability.unwrap_or_default()).await?;

@@ -122,7 +122,7 @@ impl RotationSchedules {
         if stacks.is_empty() {
             return Ok(());
         }
-        let activity = Activity::of(&*self.services.reader, project).await?;
+        let activity = Activity::new(&*self.services.reader, project).await?;
         let has_changed = timers.projects.get(project) != Some(&activity);
         for stack in stacks {
             let watched = timers.stacks.entry(stack.id.clone()).or_default();

@@ -24,7 +24,7 @@ use formwork_core_model::{
     Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp,
 };
 use formwork_deploy::assess::{AssessRequest, PlannedCommand};
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
 use formwork_deploy::shared::request::Intent;
@@ -264,13 +264,13 @@ impl StackPolicies {
     ) -> Result<Option<OperationId>, ControlError> {
         check_not_paused(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
-        let clearance = &self
+        let caller = &self
             .redeclarer
             .pipeline
             .authoriser
             .authorise(principal, project, Purpose::Apply, effect.into())
             .await?;
-        confine_policy_run(&self.services, clearance, project, &stack.doc.label).await?;
+        confine_policy_run(&self.services, caller, project, &stack.doc.label).await?;
         self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let reaped = reaped_targets(&self.services, project).await?;
         let mut rows = self.services.reader.rows(&stack.id).await?;
@@ -279,7 +279,7 @@ impl StackPolicies {
         let mut resources = rebuild_declarations(&self.services, project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
         self.redeclarer
-            .redeclare(clearance, as_declared(project, stack, resources), &rows, own)
+            .redeclare(caller, as_declared(project, stack, resources), &rows, own)
             .await
             .map_err(|error| with_reason(error, "reconcile", stack))
     }
@@ -310,7 +310,7 @@ impl Redeclarer {
     /// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
     pub(crate) async fn redeclare(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: Desired,
         made_from: &[Row],
         scope: RequestScope,
@@ -318,15 +318,15 @@ impl Redeclarer {
         let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         input.sources.add(made_from);
-        self.planner.load(clearance, &mut input).await?;
+        self.planner.load(caller, &mut input).await?;
         let options = PlanOptions {
             for_guards: PlannedCommand::Policy,
             is_unattended: true,
             ..PlanOptions::automatic()
         };
-        let planned = self.planner.plan_desired(clearance, input, options).await?;
-        let (prepared, checks) = self.planner.prepare(clearance, planned, Vec::new()).await?;
-        let request = AssessRequest { clearance, options: &RequestOptions::default(), intent: Intent::Run };
+        let planned = self.planner.plan_desired(caller, input, options).await?;
+        let (prepared, checks) = self.planner.prepare(caller, planned, Vec::new()).await?;
+        let request = AssessRequest { caller, options: &RequestOptions::default(), intent: Intent::Run };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
     }

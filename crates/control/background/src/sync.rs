@@ -14,7 +14,7 @@ use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
-use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::observe::drift::DriftFound;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::versions::VersionChoice;
@@ -66,7 +66,7 @@ fn log_failure(project: &ProjectId, error: &ControlError) {
 
 /// The values that all reads of one sync share.
 struct SyncContext<'a> {
-    clearance: &'a Clearance,
+    caller: &'a AuthorisedCaller,
     project: &'a ProjectId,
     targets: Vec<Row>,
     reaped: ReapedTargets,
@@ -250,11 +250,10 @@ impl Syncer {
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-        let clearance =
-            &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
+        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
         let targets = self.services.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
-            clearance,
+            caller,
             project,
             reaped: ReapedTargets::among(&targets),
             targets,
@@ -373,7 +372,7 @@ impl Syncer {
         let turns = if has_modules { TURNS_OF_MODULES } else { 1 };
         let _turn = if needs_provider { sync.provider_turns.acquire_many(turns).await.ok() } else { None };
         let request =
-            self.pipeline.locator.observing(sync.clearance, sync.project, rows, group.targets, Share::Spare);
+            self.pipeline.locator.observing(sync.caller, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
         let should_list =
             sync.outage(&group.key).is_none() && self.services.reader.lease(&group.stack.id).await?.is_none();
@@ -426,7 +425,7 @@ impl Syncer {
         let observed = self
             .pipeline
             .observer
-            .observe_with(sync.clearance, sync.project, rows.to_vec(), group.targets, Share::Spare)
+            .observe_with(sync.caller, sync.project, rows.to_vec(), group.targets, Share::Spare)
             .await?;
         self.store_seen(sync, group, rows, observed).await
     }
@@ -449,11 +448,11 @@ impl Syncer {
         let mut found = self
             .pipeline
             .observer
-            .drift_of_rows(sync.clearance, sync.project, rows, group.targets, &observed, Share::Spare)
+            .drift_of_rows(sync.caller, sync.project, rows, group.targets, &observed, Share::Spare)
             .await?;
         self.pipeline
             .observer
-            .conceal_synced(sync.clearance, sync.project, rows, &mut observed, &mut found)
+            .conceal_synced(sync.caller, sync.project, rows, &mut observed, &mut found)
             .await?;
         let is_held = self.services.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();

@@ -26,7 +26,7 @@ impl Cadence {
     }
 
     /// The sync interval of a type.
-    fn of(&self, type_name: &TypeName) -> Option<u64> {
+    fn interval(&self, type_name: &TypeName) -> Option<u64> {
         let fits = |pattern: &str| Wildcards::TrailingStar.matches(pattern, type_name.as_str());
         let own = self.by_type.iter().find(|(pattern, _)| fits(pattern));
         own.map_or(self.others, |(_, interval)| *interval)
@@ -100,7 +100,7 @@ impl SyncTimers {
         }
         self.stacks.retain(|_, at| *at > now);
         for candidate in candidates {
-            let Some(interval) = cadence.of(&candidate.type_name) else { continue };
+            let Some(interval) = cadence.interval(&candidate.type_name) else { continue };
             if candidate.seen.is_none() {
                 // The write that created it returned its state, so count that as a read.
                 self.looked_at.entry(candidate.row.clone()).or_insert(now);

@@ -3,7 +3,7 @@
 use crate::health;
 use formwork_commands::records::unmanaged;
 use formwork_core_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
-use formwork_deploy::authorise::forgotten_keeper;
+use formwork_deploy::authorise::forgotten_owning_credential;
 use formwork_engine::Ending;
 use formwork_forma_model::is_forma_stack;
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
@@ -24,7 +24,7 @@ pub async fn target_records(
                 writes.push(health::forgotten(id));
                 // The record of who configured the target stays unless the delete took effect.
                 if (ending.rows)(&step.row).is_some_and(|row| !row.is_live()) {
-                    writes.push(forgotten_keeper(&ending.plan.project, step.label.as_str()));
+                    writes.push(forgotten_owning_credential(&ending.plan.project, step.label.as_str()));
                 }
                 writes.extend(unmanaged::forgotten(reader, &ending.plan.project, step.label.as_str()).await?);
             }

@@ -51,7 +51,7 @@ impl Formae {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
             if let Some(forma) = request.what.forma()
-                && !OnlySelection::of(forma)?.objects.is_empty()
+                && !OnlySelection::from_forma(forma)?.objects.is_empty()
             {
                 return self.destroy_objects(principal, &project, forma, &request.options, intent).await;
             }
@@ -82,9 +82,9 @@ impl Formae {
                 options: RequestOptions { force: true, cascade: false, ..options.clone() },
             };
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let clearance = &self.planner.authorise(principal, project, purpose, &request.forma).await?;
-            check_no_dependents(clearance, call, &stack_rows(&self.services, project).await?)?;
-            let assessed = self.assess_forma(clearance, project, &request, None, intent).await?;
+            let caller = &self.planner.authorise(principal, project, purpose, &request.forma).await?;
+            check_no_dependents(caller, call, &stack_rows(&self.services, project).await?)?;
+            let assessed = self.assess_forma(caller, project, &request, None, intent).await?;
             check_nothing_else_changes(&assessed, call)?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             applied.planned.drift.clear();
@@ -95,7 +95,7 @@ impl Formae {
 
 /// The call whose objects are named. Fails if anything else is named too.
 fn only_call(forma: &Forma) -> Result<&Resource, ControlError> {
-    let OnlySelection { whole, objects } = OnlySelection::of(forma)?;
+    let OnlySelection { whole, objects } = OnlySelection::from_forma(forma)?;
     match objects.first_key_value() {
         Some((at, _)) if objects.len() == 1 && whole.is_empty() => Ok(&forma.resources[*at]),
         _ => Err(ControlError::validation(

@@ -13,7 +13,7 @@ use crate::planning::lookups::SavedLookups;
 use crate::start::AppliedForma;
 use async_trait::async_trait;
 use formwork_access::Authoriser;
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -28,7 +28,7 @@ pub trait RestoreOnFailure: Send + Sync {
     /// Adds the warnings of what cannot be undone and, for a run, the encrypted facts that the apply will overwrite.
     async fn arm(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
         options: &RequestOptions,
         intent: Intent,

@@ -153,9 +153,8 @@ impl Formae {
             let Narrowed { request, unchanged } = narrow(self, principal, &project, request, intent).await?;
             let request = &*request;
             earlier_outputs.retain(|earlier| request.forma.lookups.iter().any(|own| own.asks_as(earlier)));
-            let clearance =
-                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
-            let preview = self.assess_forma(clearance, &project, request, unchanged, intent).await?.preview();
+            let caller = &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            let preview = self.assess_forma(caller, &project, request, unchanged, intent).await?.preview();
             if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
                 return Err(ControlError::validation(
                     "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
@@ -195,14 +194,14 @@ impl Formae {
             };
             let own = SealedPart {
                 stacks: loaded_stacks,
-                owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
+                owners: Owners::from_origin(&request.origin(), NamedStack::docs(&stacks)),
                 origin: Some(request.origin()),
                 rule_checks: planned.rule_checks,
-                effects: clearance.effects(),
+                effects: caller.effects(),
                 reads: self
                     .saved_lookups
                     .reads_to_repeat(
-                        clearance,
+                        caller,
                         &request.forma,
                         &request.options,
                         &planned.plan,
@@ -248,7 +247,7 @@ impl Formae {
                 plan_hash: planned.hash,
                 plan: Plan::clone(&planned.plan),
             };
-            let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
+            let destroy = Some(SavedDestroy::from_request(request, self.pipeline.versions.saved()));
             let changed = self.pipeline.describer.changed_parts(&planned.plan, &planned.changes);
             let confirmations = latest_confirmations(&self.services, &planned.plan.project, &changed).await?;
             let saved = Saved {
@@ -318,15 +317,15 @@ impl Formae {
                 self.authoriser.project_to_write(principal, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
             let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
-            clearance.authorise(rest.effects).await?;
+            caller.authorise(rest.effects).await?;
             self.pipeline.assessor.restore_versions(&public.plan, &inputs).await?;
-            sign_policies(&self.services, clearance, &project, &mut inputs.records).await?;
+            sign_policies(&self.services, caller, &project, &mut inputs.records).await?;
             check_project_exists(&self.services, &project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
             if let Some(owners) = &rest.owners {
@@ -335,8 +334,7 @@ impl Formae {
                 ))?;
             }
             if let Some(origin) = &rest.origin {
-                origin
-                    .check_shared(shared_targets(&self.services, clearance, origin, &public.plan).await?)?;
+                origin.check_shared(shared_targets(&self.services, caller, origin, &public.plan).await?)?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
@@ -347,13 +345,13 @@ impl Formae {
                 .check_lookups_unchanged(&public.plan, &public.lookups, &rest.earlier_outputs)
                 .await?;
             self.saved_lookups
-                .check_answers_unchanged(clearance, &project, &rest.reads, request.simulate)
+                .check_answers_unchanged(caller, &project, &rest.reads, request.simulate)
                 .await?;
             let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.
-            self.restorer.arm(clearance, &mut prepared, &options, intent).await?;
-            let request = AssessRequest { clearance, options: &options, intent };
+            self.restorer.arm(caller, &mut prepared, &options, intent).await?;
+            let request = AssessRequest { caller, options: &options, intent };
             let assessed = assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.clone().attend_started(&applied);

@@ -82,7 +82,7 @@ pub struct PlannedForma {
     /// The stacks that it affects. Empty for a plan that is not assessed.
     pub stacks: AffectedStacks,
     /// For a review: the state of the objects that it depends on.
-    pub object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks,
+    pub object_fingerprints: formwork_deploy::assess::guards::reviewed_objects::ObjectFingerprints,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
     /// The files of a merged forma, and those that it leaves out.
@@ -109,7 +109,7 @@ impl From<ShownPlan> for PlannedForma {
             refusals,
             is_rejected,
             stacks,
-            object_marks,
+            object_fingerprints,
             refresh,
             rule_checks,
             users,
@@ -121,7 +121,7 @@ impl From<ShownPlan> for PlannedForma {
             refusals,
             is_rejected,
             stacks,
-            object_marks,
+            object_fingerprints,
             users,
             refresh,
             rule_checks,
@@ -144,7 +144,8 @@ impl PlannedForma {
             refusals: Vec::new(),
             is_rejected: false,
             stacks: AffectedStacks::default(),
-            object_marks: formwork_deploy::assess::guards::reviewed_objects::ObjectMarks::default(),
+            object_fingerprints:
+                formwork_deploy::assess::guards::reviewed_objects::ObjectFingerprints::default(),
             lookups: Vec::new(),
             users: Vec::new(),
             composition: formwork_forma_model::Composition::default(),

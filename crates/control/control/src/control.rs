@@ -42,9 +42,9 @@ use formwork_plugin::ResourcePlugin;
 use formwork_reviews::Reviews;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_services::services::attendance::Attendance;
 use formwork_services::services::engine::{ProviderReads, RunningOperations};
 use formwork_services::services::notifier::Notifier;
+use formwork_services::services::pending_restores::PendingRestores;
 use formwork_services::types::catalog::{OutsideTypes, PluginTypes, ResourceTypes, TypeCatalog};
 use formwork_services::types::generator_type::{self, GeneratorPlugin};
 use formwork_services::types::target_type::TargetPlugin;
@@ -174,11 +174,11 @@ impl Control {
             let directory = Arc::new(PlatformDirectory(platform.clone()));
             let authenticator = Arc::new(Authenticator::new(reader.clone(), key.clone(), directory));
             let notifier = Arc::new(Notifier::new(reader.clone(), key.clone(), authenticator.clone()));
-            let attendance = Arc::new(Attendance::new(options.engine.owner.clone()));
+            let pending_restores = Arc::new(PendingRestores::new(options.engine.owner.clone()));
             let hooks = Arc::new(Finisher {
                 reader: reader.clone(),
                 notifier: notifier.clone(),
-                attendance: attendance.clone(),
+                pending_restores: pending_restores.clone(),
             });
             let engine = Engine::new(
                 store.clone(),
@@ -192,7 +192,7 @@ impl Control {
             let catalog = TypeCatalog::new(Platform::catalog(), custom, declared, hints, namespaces);
             let services = Arc::new(Services {
                 conventions: &FrontEndConventions,
-                attendance,
+                pending_restores,
                 authenticator,
                 notifier,
                 catalog: Arc::new(catalog.with_providers(providers)),

@@ -10,13 +10,13 @@ use formwork_commands::records::stacks::{STACK, confirmed, emptied};
 use formwork_commands::records::unmanaged::found_id;
 use formwork_commands::template::{Lineage, RevisionSource, forget_revisions, keep_revision};
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
-use formwork_deploy::consult::refresh::{read_log, stranded};
+use formwork_deploy::consult::refresh::{needs_refresh, read_log};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_engine::versions::StackVersions;
 use formwork_engine::{ClosedScopes, Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
-use formwork_services::services::attendance::Attendance;
 use formwork_services::services::notifier::Notifier;
+use formwork_services::services::pending_restores::PendingRestores;
 use formwork_store_core::{
     ListQuery, ObjectChange, ObjectWrite, Reader, Record as _, StoreError, StoredRecord,
 };
@@ -27,7 +27,7 @@ use std::sync::Arc;
 pub(crate) struct Finisher {
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) notifier: Arc<Notifier>,
-    pub(crate) attendance: Arc<Attendance>,
+    pub(crate) pending_restores: Arc<PendingRestores>,
 }
 
 #[async_trait]
@@ -44,7 +44,7 @@ impl Hooks for Finisher {
                     writes.extend([
                         KnownDrift::deletion(&stack.id),
                         read_log::deletion(&stack.id),
-                        stranded::deletion(&stack.id),
+                        needs_refresh::deletion(&stack.id),
                         StackVersions::deletion(&stack.id),
                     ]);
                     writes.push(formwork_deploy::shared::history::confirmations::deletion(&stack.id));
@@ -60,7 +60,7 @@ impl Hooks for Finisher {
             else {
                 continue;
             };
-            let lineage = Lineage::of(&doc, &pending, ending);
+            let lineage = Lineage::new(&doc, &pending, ending);
             record_outcome(&mut doc, &stack.id, pending, ending);
             writes.extend(self.history(&mut doc, &stack.id, project.as_ref(), lineage, ending).await?);
             writes
@@ -69,7 +69,8 @@ impl Hooks for Finisher {
         // The rest concerns the whole operation: its temporary records, its targets and its notifications.
         writes.extend(forget_adopted(ending));
         writes.extend(
-            formwork_deploy::shared::restore::ending_write(&*self.reader, &self.attendance, ending).await?,
+            formwork_deploy::shared::restore::ending_write(&*self.reader, &self.pending_restores, ending)
+                .await?,
         );
         writes.extend(formwork_deploy::authorise::host::host_check_done(ending));
         writes.extend(ClosedScopes::deletion(&*self.reader, ending.operation).await?);
@@ -115,7 +116,7 @@ impl Finisher {
                 vec![
                     KnownDrift::deletion(id),
                     read_log::deletion(id),
-                    stranded::deletion(id),
+                    needs_refresh::deletion(id),
                     StackVersions::deletion(id),
                 ],
             ]
@@ -165,7 +166,7 @@ fn record_outcome(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, 
         _ => {
             doc.status = FormationStatus::Failed;
             doc.declared_properties.add_failed(ending);
-            doc.failed = FailedDeploy::of(pending, ending);
+            doc.failed = FailedDeploy::new(pending, ending);
         }
     }
 }

@@ -71,7 +71,7 @@ pub use formwork_commands::records::upstream::ChangedUpstream;
 pub use formwork_commands::rotate::Rotate;
 pub use formwork_commands::rotate::list::{GeneratorUser, ListedGenerator};
 pub use formwork_commands::start::{AppliedForma, PlannedForma};
-pub use formwork_commands::state::divergences::{Divergence, DivergenceBasis};
+pub use formwork_commands::state::resource_diffs::{DiffBasis, ResourceDiff};
 pub use formwork_commands::state::state_move::MoveResource;
 pub use formwork_commands::state::{ForgetResources, StateEntry};
 pub use formwork_commands::template::{
@@ -101,7 +101,7 @@ pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSourc
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
 pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
-pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
+pub use formwork_handler::{CustomTypes, RegistrationContext, RegistrationError};
 pub use formwork_iam::ROLES;
 pub use formwork_identity::admin_token::{Home, Registration};
 pub use formwork_identity::{
@@ -132,9 +132,9 @@ pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
-    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,
-    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
-    StackDrift, Stats, TerraformObject, Vitals,
+    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, InstanceMetrics, Inventory,
+    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring,
+    ProjectDrift, StackDrift, Stats, TerraformObject,
 };
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};

@@ -6,7 +6,7 @@ use crate::assess::locks::LockChecker;
 use crate::assess::rules::RuleRunner;
 use crate::authorise::EffectAuthoriser;
 use crate::authorise::host::HostChecker;
-use crate::consult::Consultant;
+use crate::consult::ProviderPlanner;
 use crate::consult::shown_reads::ShownReads;
 use crate::describe::Describer;
 use crate::import::Importer;
@@ -32,7 +32,7 @@ pub struct Pipeline {
     pub sent_code: Arc<SentCode>,
     pub observer: Arc<Observer>,
     pub importer: Arc<Importer>,
-    pub consultant: Arc<Consultant>,
+    pub provider_planner: Arc<ProviderPlanner>,
     pub preparer: Arc<Preparer>,
     pub describer: Arc<Describer>,
     pub locks: Arc<LockChecker>,
@@ -80,7 +80,7 @@ impl Pipeline {
             engine: engine.clone(),
             handler_limits: handler_limits.clone(),
         });
-        let consultant = Arc::new(Consultant {
+        let provider_planner = Arc::new(ProviderPlanner {
             services: services.clone(),
             locator: locator.clone(),
             sent_code: sent_code.clone(),
@@ -126,7 +126,7 @@ impl Pipeline {
             sent_code,
             observer,
             importer,
-            consultant,
+            provider_planner,
             preparer,
             describer,
             locks,

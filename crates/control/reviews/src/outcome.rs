@@ -32,7 +32,7 @@ impl ReviewOutcome {
     }
 
     /// Derives the outcome from an operation's status and error code.
-    fn of(end: &OperationEnd) -> Self {
+    fn from_end(end: &OperationEnd) -> Self {
         match end.status {
             OperationStatus::Succeeded => Self::Succeeded,
             status if !status.is_final() => Self::Running,
@@ -53,7 +53,7 @@ impl Reviews {
             status: operation.status,
             code: operation.failure.map(|failure| failure.code),
         });
-        Ok(end.as_ref().or(doc.pruned_operation.as_ref()).map(ReviewOutcome::of))
+        Ok(end.as_ref().or(doc.pruned_operation.as_ref()).map(ReviewOutcome::from_end))
     }
 
     /// Fails unless a review may be applied. The error for an applied one says if its changes were not all made.

@@ -117,7 +117,7 @@ pub(crate) struct SavedRollBack {
 }
 
 impl SavedRollBack {
-    fn of(request: RollBack) -> Self {
+    fn from_request(request: RollBack) -> Self {
         let RollBack { project_id, stack, to, exclude, force: force_resources, options, .. } = request;
         let RequestOptions { force, keeps_drift, cascade, plan_hash, .. } = options;
         Self {
@@ -130,7 +130,7 @@ impl SavedRollBack {
             keeps_drift,
             cascade,
             plan_hash,
-            origin: Origin::of(&options),
+            origin: Origin::from_options(&options),
         }
     }
 
@@ -192,23 +192,29 @@ impl Reviews {
             }
             Proposal::Destroy(request) => {
                 let planned = self.formae.destroy_once(principal, &request, Intent::Review).await?.planned;
-                (planned, Request::Destroy(SavedDestroy::of(request, self.pipeline.versions.saved())))
+                (
+                    planned,
+                    Request::Destroy(SavedDestroy::from_request(request, self.pipeline.versions.saved())),
+                )
             }
             Proposal::Move(request) => {
                 let planned = self.state.move_for(principal, &request, Intent::Review).await?.planned;
                 let MoveResource { source, destination, options, .. } = request;
-                (planned, Request::Move { source, destination, origin: Origin::of(&options) })
+                (planned, Request::Move { source, destination, origin: Origin::from_options(&options) })
             }
             Proposal::Forget(request) => {
                 let planned = self.state.forget_for(principal, &request, Intent::Review).await?.planned;
                 (
                     planned,
-                    Request::Forget { resources: request.resources, origin: Origin::of(&request.options) },
+                    Request::Forget {
+                        resources: request.resources,
+                        origin: Origin::from_options(&request.options),
+                    },
                 )
             }
             Proposal::RollBack(request) => {
                 let planned = self.formae.roll_back_once(principal, &request, Intent::Review).await?.planned;
-                (planned, Request::RollBack(SavedRollBack::of(request)))
+                (planned, Request::RollBack(SavedRollBack::from_request(request)))
             }
             Proposal::Rotate(request) => {
                 let planned = self.formae.rotate_once(principal, &request, Intent::Review).await?.planned;
@@ -219,15 +225,17 @@ impl Reviews {
                         generator,
                         is_scheduled,
                         force: options.force,
-                        origin: Origin::of(&options),
+                        origin: Origin::from_options(&options),
                     },
                 )
             }
             Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
             Proposal::DeleteFormation { id, options } => {
                 let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
-                let request =
-                    Request::DeleteFormation(SavedDeletion { id: id.clone(), origin: Origin::of(&options) });
+                let request = Request::DeleteFormation(SavedDeletion {
+                    id: id.clone(),
+                    origin: Origin::from_options(&options),
+                });
                 return Ok(Proposed {
                     planned: shown.into(),
                     request,

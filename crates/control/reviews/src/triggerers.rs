@@ -52,7 +52,7 @@ impl Reviews {
                            job. Submit it from the job itself.";
             return Err(ControlError::new(ErrorCode::Forbidden, message));
         };
-        let Some(person) = JobPerson::of(job) else { return Ok(None) };
+        let Some(person) = JobPerson::from_job(job) else { return Ok(None) };
         let all = self.services.reader.objects(&ListQuery::of_type(users::TYPE)).await?.items;
         let mut users = Vec::new();
         // A damaged user cannot sign in, and so cannot approve.

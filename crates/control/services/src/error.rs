@@ -94,7 +94,7 @@ impl ControlError {
     /// Adds the resource of a step to its subjects.
     #[must_use]
     pub fn about(mut self, step: &Step) -> Self {
-        self.subjects.push(Subject::of(step));
+        self.subjects.push(Subject::from_step(step));
         self
     }
 

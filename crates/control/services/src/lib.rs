@@ -24,14 +24,14 @@
 //! - A *guarded stack* is one that requires approval. Its objects are called guarded too. A *review* is a plan that was
 //!   submitted for approval.
 //! - An *effect* is something that a request does and that needs a permission. It is *covered* once it is authorised
-//!   and added to the caller's clearance.
+//!   and added to the authorised caller.
 //! - A *limited* caller is anyone but an unrestricted admin. For the effects of a forma, it is a caller who may not
 //!   destroy every stack.
 //! - A stack is a *guest* of a shared target or a named policy if the caller who first applied it there, or attached
 //!   the policy, could use it but not change it.
 //! - The *platform* provides the built-in resource types, such as agents and files.
 //! - A *handler* is an operator's own HTTP service that implements a custom resource type.
-//! - A *rehearsal* is a trial run of the steps for platform types, whose changes are not kept.
+//! - A *dry run* is a trial run of the steps for platform types, whose changes are not kept.
 
 #![allow(missing_docs, reason = "most public items only serve the other crates of the use cases")]
 

@@ -94,7 +94,7 @@ pub fn changes(plan: &Plan) {
             cause = cause(step, &withheld),
             "planned a step"
         );
-        let Some(group) = GroupChanges::of(plan, step) else { continue };
+        let Some(group) = GroupChanges::from_step(plan, step) else { continue };
         for object in &group.objects {
             tracing::debug!(
                 target: "formwork::plan",

@@ -4,7 +4,7 @@ use formwork_core_model::{Barrier, Plan, StepId};
 use rustc_hash::FxHashMap;
 
 /// The barriers of a plan; none if its stacks have no order.
-pub(crate) fn of(plan: &Plan) -> &[Barrier] {
+pub(crate) fn in_plan(plan: &Plan) -> &[Barrier] {
     plan.order.as_ref().map_or(&[], |order| &order.barriers)
 }
 

@@ -56,7 +56,7 @@ pub enum Act {
     /// Find the other rows that have an object which is about to be deleted.
     FindOwners(crate::OwnerQuery),
     /// Find out whether the deletes have damaged an object that stays.
-    CheckBystanders,
+    CheckSurvivingObjects,
     /// Find the changes that the writes have made to other resources' objects.
     ReadSideEffects,
     /// Request a permit to make a call.

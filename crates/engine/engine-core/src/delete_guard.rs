@@ -50,13 +50,16 @@ impl DeleteGuard {
         for step in plan.steps.iter().filter(|step| step.deletes_object()) {
             let next = types.len();
             let role = if step.wave > 0 { Role::LateDelete } else { Role::EarlyDelete };
-            guard.steps.insert(step.id, (role, *types.entry(families.of(&step.type_name)).or_insert(next)));
+            guard.steps.insert(
+                step.id,
+                (role, *types.entry(families.representative(&step.type_name)).or_insert(next)),
+            );
         }
         guard.types.resize_with(types.len(), CreateProgress::default);
         let creates =
             |step: &&Step| matches!(step.action, Action::Create | Action::Replace) && step.wave == 0;
         for step in plan.steps.iter().filter(creates) {
-            if let Some(&kind) = types.get(families.of(&step.type_name)) {
+            if let Some(&kind) = types.get(families.representative(&step.type_name)) {
                 guard.steps.insert(step.id, (Role::Create, kind));
                 guard.types[kind].pending += 1;
             }

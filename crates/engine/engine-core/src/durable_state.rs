@@ -18,7 +18,7 @@ impl TrackKey {
         Self { step, undo: false }
     }
 
-    pub(crate) fn of(step: StepId, kind: IntentKind) -> Self {
+    pub(crate) fn from_intent(step: StepId, kind: IntentKind) -> Self {
         Self { step, undo: kind == IntentKind::Undo }
     }
 }
@@ -71,7 +71,7 @@ pub(crate) enum OutcomeKind {
 }
 
 impl OutcomeKind {
-    pub(crate) fn of(outcome: &Outcome) -> Self {
+    pub(crate) fn from_outcome(outcome: &Outcome) -> Self {
         match outcome {
             Outcome::Present { .. } => Self::Present,
             Outcome::Absent { .. } => Self::Absent,
@@ -225,7 +225,8 @@ impl DurableState {
         match &entry.entry {
             Entry::Started { .. } | Entry::Reinstated { .. } | Entry::Affected { .. } => {}
             Entry::Intent { intent, .. } => {
-                let Some(track) = self.begin(TrackKey::of(intent.step, intent.kind), entry.at) else {
+                let Some(track) = self.begin(TrackKey::from_intent(intent.step, intent.kind), entry.at)
+                else {
                     return;
                 };
                 track.phase = Phase::Calling;
@@ -237,7 +238,8 @@ impl DurableState {
                 track.acts_on.clone_from(&intent.native_id);
             }
             Entry::Accepted { attempt, request_id, poll_at, deadline, .. } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
+                else {
                     return;
                 };
                 track.attempt = attempt.number;
@@ -249,7 +251,8 @@ impl DurableState {
                 };
             }
             Entry::RetryAt { attempt, at, failure, in_doubt } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
+                else {
                     return;
                 };
                 track.attempt = attempt.number;
@@ -259,7 +262,8 @@ impl DurableState {
                 track.failure = Some(Box::new(failure.clone()));
             }
             Entry::Ambiguous { attempt, resolve_at, failure } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
+                else {
                     return;
                 };
                 track.attempt = attempt.number;
@@ -326,7 +330,7 @@ impl DurableState {
                     replaced: false,
                 }
             }
-            other => Ending { how: OutcomeKind::of(other), order, made: None, replaced: false },
+            other => Ending { how: OutcomeKind::from_outcome(other), order, made: None, replaced: false },
         };
         if ending.how == OutcomeKind::Absent {
             own.rises += 1;

@@ -103,7 +103,7 @@ impl Draft {
             .or_else(|| progress.facts.track(key)?.acts_on.clone())
             .or_else(|| Some(progress.rows.get(row)?.current.as_ref()?.native_id.clone()));
         let attempt = progress.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
-        let skipped = OutcomeKind::of(outcome) == OutcomeKind::Skipped;
+        let skipped = OutcomeKind::from_outcome(outcome) == OutcomeKind::Skipped;
         let mut event = step_event(progress, now, step, row, action, status);
         event.native_id = native_id;
         event.attempt = attempt;

@@ -67,8 +67,8 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
 
 /// Marks the row of a patch's create before the call, which may leave an object even if it never succeeds.
 fn copy_patch_mark(row: &mut Row, step: &Step) {
-    let mark = PatchMark::of(&step.metadata);
-    if mark != PatchMark::of(row.declared_metadata()) {
+    let mark = PatchMark::from_metadata(&step.metadata);
+    if mark != PatchMark::from_metadata(row.declared_metadata()) {
         let mut metadata = row.declared_metadata().clone();
         mark.unwrap_or_default().write_to(&mut metadata);
         row.declare_metadata(metadata);

@@ -384,7 +384,10 @@ fn the_create_of_a_patch_marks_its_row_before_it_ends() {
     let intent = intent("form_op_1", IntentKind::Create).into();
     let begun = entry(Entry::Intent { row: row.id.clone(), intent });
     fold(&mut row, &begun, &patch, &["minted_0".into()]);
-    assert!(formwork_planner::PatchMark::of(row.declared_metadata()).is_some_and(|mark| mark.is_created));
+    assert!(
+        formwork_planner::PatchMark::from_metadata(row.declared_metadata())
+            .is_some_and(|mark| mark.is_created)
+    );
     fold(&mut row, &begun, &plan(Action::Create), &["minted_0".into()]);
     assert!(row.declared_metadata().is_empty());
 }

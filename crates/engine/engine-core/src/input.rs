@@ -63,7 +63,7 @@ pub enum Input {
         found: Result<Vec<crate::OtherOwner>, Failure>,
     },
     /// The objects that stay have been read after the deletes. Has the failure if one was damaged.
-    BystandersChecked(Option<Failure>),
+    SurvivingObjectsChecked(Option<Failure>),
     /// The new values of the properties that the writes of other resources have changed, by row.
     SideEffectsRead(Vec<(RowId, Stored)>),
     /// A call may be made: concurrency and rate limit allow it.
@@ -135,7 +135,7 @@ pub enum ReadAnswer {
         properties: Stored,
         /// Its [`fingerprint`](formwork_core_model::fingerprint) as the planner would compute it, for comparison
         /// with a guard. Secrets that only this operation knows of are therefore not masked in it.
-        mark: String,
+        fingerprint: String,
     },
     /// It does not exist.
     Gone,

@@ -32,7 +32,7 @@ impl LastGate {
         if plan.restore.is_none() {
             return Self::default();
         }
-        let last = LastSteps::of(plan);
+        let last = LastSteps::from_plan(plan);
         let steps: BTreeSet<StepId> =
             plan.steps.iter().filter(|step| last.contains(step)).map(|step| step.id).collect();
         Self { others_left: plan.steps.len() - steps.len(), steps, ..Self::default() }

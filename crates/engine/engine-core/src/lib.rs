@@ -33,7 +33,6 @@ mod answer;
 mod backoff;
 mod barriers;
 mod batch;
-mod bystanders;
 mod call;
 mod classify;
 mod decision;
@@ -71,19 +70,19 @@ mod stack_outcomes;
 mod step_object;
 mod step_outcome;
 mod step_properties;
+mod surviving_objects;
 mod turns;
+mod unconfirmed_deletes;
 mod unknown_outcome;
 mod unready;
 mod values;
 mod waiting;
-mod withholding;
 
 pub use answer::NOT_READY;
 pub use batch::{
     Act, Batch, Call, CallKind, ListParameters, LookupCall, PermitRequest, ReadCall, Records, SecretFill,
     SecretOutput, SecretPiece, Timer, TimerKey,
 };
-pub use bystanders::may_overlap;
 pub use classify::{Class, classify};
 pub use decision::{decision_names, is_decidable, needs_decision, shortest_name};
 pub use fold::fold;
@@ -98,10 +97,11 @@ pub use row_objects::object_for_step;
 pub use spec::{Opening, OperationSpec, ReplayError};
 pub use stack_outcomes::StackOutcome;
 pub use step_properties::{select, shown_by};
+pub use surviving_objects::may_overlap;
 pub use turns::namespace_of;
+pub use unconfirmed_deletes::{PendingUndo, may_lose_part};
 pub use values::omitted::{adds_properties, is_reconciled};
 pub use waiting::{Waiting, WaitsFor};
-pub use withholding::{PendingUndo, may_lose_part};
 
 #[cfg(test)]
 mod classify_tests;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The limits of an operation. All times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
-    /// The number of slots for steps in progress. The driver adds more as targets take more writes.
+    /// The number of step permits for steps in progress. The driver adds more as targets take more writes.
     pub concurrency: usize,
     /// How many attempts one call gets.
     pub attempts: u32,

@@ -7,16 +7,16 @@ use crate::{Waiting, WaitsFor};
 use formwork_core_model::{Failure, NativeId, Step, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A step takes one extra slot for each multiple of this many bytes in its inputs.
-const BYTES_PER_SLOT: usize = 32 << 10;
+/// A step takes one extra step permit for each multiple of this many bytes in its inputs.
+const BYTES_PER_PERMIT: usize = 32 << 10;
 
 /// A step or undo that is in progress in this process.
 #[derive(Debug)]
 struct Live {
     state: Activity,
     since: Timestamp,
-    /// How many of the operation's slots it takes.
-    slots: usize,
+    /// How many of the operation's step permits it takes.
+    permits: usize,
 }
 
 /// The current activity of a step in progress.
@@ -62,35 +62,35 @@ pub(crate) enum PendingCall {
 }
 
 impl Activity {
-    /// Whether it takes one of the operation's slots.
+    /// Whether it takes one of the operation's step permits.
     fn occupies(&self) -> bool {
         !matches!(self, Self::Backoff | Self::Doubt)
     }
 }
 
-/// The steps and undos that are in progress in this process, and the slots that they take.
+/// The steps and undos that are in progress in this process, and the step permits that they take.
 #[derive(Debug, Default)]
 pub(crate) struct LiveWork {
     tracks: BTreeMap<TrackKey, Live>,
-    slots_used: usize,
-    /// Calls that may be made again as soon as a slot is free.
+    permits_used: usize,
+    /// Calls that may be made again as soon as a step permit is free.
     pub(crate) again: BTreeSet<TrackKey>,
 }
 
 impl LiveWork {
-    /// Sets the current activity of a step or undo, and updates the number of slots in use.
+    /// Sets the current activity of a step or undo, and updates the number of step permits in use.
     pub(crate) fn set(&mut self, progress: &Progress, now: Timestamp, key: TrackKey, state: Activity) {
         self.again.remove(&key);
-        let slots = if state.occupies() { slots_of(progress, key) } else { 0 };
-        self.slots_used += slots;
-        let before = self.tracks.insert(key, Live { state, since: now, slots });
-        self.slots_used -= before.map_or(0, |before| before.slots);
+        let permits = if state.occupies() { permits_of(progress, key) } else { 0 };
+        self.permits_used += permits;
+        let before = self.tracks.insert(key, Live { state, since: now, permits });
+        self.permits_used -= before.map_or(0, |before| before.permits);
     }
 
-    /// Ends the current activity of a step or undo, frees its slots, and returns the activity.
+    /// Ends the current activity of a step or undo, frees its step permits, and returns the activity.
     pub(crate) fn take(&mut self, key: TrackKey) -> Option<Activity> {
         let live = self.tracks.remove(&key)?;
-        self.slots_used -= live.slots;
+        self.permits_used -= live.permits;
         Some(live.state)
     }
 
@@ -110,8 +110,8 @@ impl LiveWork {
         matches!(self.state(key), Some(Activity::CheckPause(_) | Activity::Checking(_)))
     }
 
-    pub(crate) fn has_free_slot(&self, slots: usize) -> bool {
-        self.slots_used < slots.max(1)
+    pub(crate) fn has_free_permit(&self, permits: usize) -> bool {
+        self.permits_used < permits.max(1)
     }
 
     /// Whether nothing is in progress, or due to be called again.
@@ -146,9 +146,9 @@ impl LiveWork {
     }
 }
 
-/// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
-fn slots_of(progress: &Progress, key: TrackKey) -> usize {
-    1 + progress.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
+/// How many step permits a step takes. Its values are copied several times while it runs, so large ones take more.
+fn permits_of(progress: &Progress, key: TrackKey) -> usize {
+    1 + progress.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_PERMIT
 }
 
 /// Translates an activity into the reason for waiting that users see, with its deadline if it has one.

@@ -214,7 +214,7 @@ impl Progress {
     /// The open intent of a step or its undo. For a `Resolve` step, this is the earlier operation's intent.
     pub(crate) fn intent(&self, key: TrackKey) -> Option<&OpenIntent> {
         let intent = self.row_of(key.step)?.intent.as_ref()?;
-        let own = intent.operation == self.id && TrackKey::of(intent.step, intent.kind) == key;
+        let own = intent.operation == self.id && TrackKey::from_intent(intent.step, intent.kind) == key;
         let resolves = self.step(key.step)?.action == Action::Resolve;
         (own || (resolves && !key.undo)).then_some(intent)
     }

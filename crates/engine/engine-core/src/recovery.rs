@@ -2,7 +2,7 @@
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;
-use crate::withholding::Withholding;
+use crate::unconfirmed_deletes::UnconfirmedDeletes;
 use formwork_core_model::Timestamp;
 
 /// The facts about an interruption that the journal does not have. The driver supplies them after a replay.
@@ -15,7 +15,7 @@ pub(crate) struct Recovery {
     /// Whether the operation comes from a backup, and so may only read.
     pub(crate) restored: bool,
     /// Set if it was resumed for a user who has not confirmed its plan.
-    pub(crate) withholding: Option<Withholding>,
+    pub(crate) unconfirmed_deletes: Option<UnconfirmedDeletes>,
 }
 
 impl Recovery {

@@ -34,8 +34,8 @@ pub(crate) fn has_drifted(progress: &Progress, step: &Step, reread: Reread<'_>) 
         seen = with_value(&seen, &path, planned.at(&path));
     }
     let ignored = IgnoredChanges::of_guard(&step.guard);
-    let mark = baseline(progress.abilities(&step.type_name).plans, ignored.as_ref(), &seen, sent);
-    Reread { seen: &seen, mark: &mark, ..reread }.has_drifted(&progress.plan, step)
+    let fingerprint = baseline(progress.abilities(&step.type_name).plans, ignored.as_ref(), &seen, sent);
+    Reread { seen: &seen, fingerprint: &fingerprint, ..reread }.has_drifted(&progress.plan, step)
 }
 
 /// The outcome of an update whose object was lost with a replaced one.

@@ -75,7 +75,7 @@ impl Rollback {
             self.waiting.insert(*step, count);
         }
         let has_begun = |step: StepId| self.waiting.contains_key(&step);
-        self.barriers = Barriers::reversed(barriers::of(&progress.plan), has_begun);
+        self.barriers = Barriers::reversed(barriers::in_plan(&progress.plan), has_begun);
         for held in self.barriers.held() {
             *self.waiting.entry(held).or_default() += 1;
         }

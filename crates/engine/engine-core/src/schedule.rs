@@ -226,9 +226,9 @@ pub(crate) struct Schedule {
     /// For each step, whether its followers have been released.
     sent: Vec<bool>,
     gates: Vec<Gate>,
-    /// Steps that may start and need no call, and so no slot.
+    /// Steps that may start and need no call, and so no step permit.
     pub(crate) instant: BTreeSet<StepId>,
-    /// Steps that may start once a slot is free.
+    /// Steps that may start once a step permit is free.
     pub(crate) ready: BTreeSet<StepId>,
     pub(crate) blocked: VecDeque<Blocked>,
     /// How many steps are not done.
@@ -256,7 +256,7 @@ impl Schedule {
     pub(crate) fn new(plan: &Plan, layout: &Layout) -> Self {
         let mut missing: Vec<u32> =
             plan.steps.iter().map(|step| saturating_u32(step.after_steps.len())).collect();
-        let barriers = Barriers::new(barriers::of(plan));
+        let barriers = Barriers::new(barriers::in_plan(plan));
         for held in barriers.held() {
             missing[held.index()] += 1;
         }
@@ -306,12 +306,12 @@ impl Schedule {
         self.gates[stack].begun
     }
 
-    /// The next step that may start. Without a free slot, only steps that need none are returned.
-    pub(crate) fn next(&mut self, slot_free: bool) -> Option<StepId> {
+    /// The next step that may start. Without a free step permit, only steps that need none are returned.
+    pub(crate) fn next(&mut self, has_free_permit: bool) -> Option<StepId> {
         loop {
             let step = match self.instant.pop_first() {
                 Some(step) => step,
-                None if slot_free => self.ready.pop_first()?,
+                None if has_free_permit => self.ready.pop_first()?,
                 None => return None,
             };
             if self.state(step) == StepState::Queued {

@@ -2,8 +2,8 @@
 //!
 //! The driver finds them by reads at the end. A cancel or a crash loses them, and they are then reported as drift.
 
-use crate::bystanders::BystanderCheck;
 use crate::progress::Progress;
+use crate::surviving_objects::SurvivingObjectCheck;
 use crate::{Act, may_overlap};
 use formwork_core_model::Step;
 
@@ -20,11 +20,11 @@ impl SideEffectReads {
     pub(crate) fn delays_finish(
         &mut self,
         progress: &Progress,
-        bystanders: &BystanderCheck,
+        surviving_objects: &SurvivingObjectCheck,
         actions: &mut Vec<Act>,
     ) -> bool {
         // The user is told to repair damage as drift.
-        if progress.facts.canceled.is_some() || bystanders.damage().is_some() {
+        if progress.facts.canceled.is_some() || surviving_objects.damage().is_some() {
             return false;
         }
         let has_written = |step: &Step| {

@@ -15,7 +15,7 @@ pub enum StackOutcome {
 }
 
 /// The outcome of each stack that has at least been written. There is none if a failure undoes the whole operation.
-pub(crate) fn of(progress: &Progress, barriers: &Barriers) -> BTreeMap<StackId, StackOutcome> {
+pub(crate) fn from_progress(progress: &Progress, barriers: &Barriers) -> BTreeMap<StackId, StackOutcome> {
     let plan = &progress.plan;
     let is_undone = plan.restore.is_some() || progress.layout.rolling_back().next().is_some();
     // Without a failed step or a cancel, the operation has damaged an object, which may be in any stack.

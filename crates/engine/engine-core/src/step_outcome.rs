@@ -17,7 +17,7 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &ResolvedProperties) ->
     let seen = prepared.observed.clone().or_else(|| object.observed.as_ref().map(|(seen, _)| seen.clone()));
     if let Some(seen) = seen {
         // An ignored change stays a difference, which shows once its path is no longer ignored.
-        let ignored = IgnoredChanges::of(&step.metadata);
+        let ignored = IgnoredChanges::from_metadata(&step.metadata);
         object.echo = ignored.map(|ignored| ignored.as_answered(None, &seen, &object.echo)).unwrap_or(seen);
         object.drifted_since = None;
         if object.certainty == Certainty::Uncertain {

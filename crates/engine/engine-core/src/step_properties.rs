@@ -270,7 +270,7 @@ impl Resolver<'_, '_> {
         // Only an opaque reference, or one to a declared secret, may name a value of which the response says nothing.
         let is_marked = *visibility == Visibility::Opaque || sealed.is_some();
         let whole = if is_marked && part(&object.echo, path.segments()).is_none() {
-            row.secret_mark(self.key, &path)?
+            row.secret_fingerprint(self.key, &path)?
         } else {
             digest_part(&object.echo, &path).or_else(|| secret_digest_at(&object.echo, &path, self.key))?
         };

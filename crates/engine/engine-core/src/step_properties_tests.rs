@@ -155,7 +155,7 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
     let prepared = resolve(&here).expect("it can be asked for");
     let [SecretPiece::Output(output)] = prepared.fills[0].pieces.as_slice() else { panic!("{prepared:?}") };
     assert_eq!((output.native_id.as_str(), output.path.clone()), ("db-1", Path::of(["drawn"])));
-    let mark = here.current.as_ref().expect("it has one").secret_mark(&key(), &Path::of(["drawn"]));
+    let mark = here.current.as_ref().expect("it has one").secret_fingerprint(&key(), &Path::of(["drawn"]));
     let Stored::Object(members) = &prepared.sent else { panic!("an object") };
     let Stored::Leaf(StoredLeaf::Held { row, digest, reference }) = &members["open"] else {
         panic!("a secret")

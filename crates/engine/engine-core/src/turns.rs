@@ -48,7 +48,7 @@ impl Families {
     }
 
     /// The type that stands for all of a type's family.
-    pub(crate) fn of<'a>(&'a self, type_name: &'a TypeName) -> &'a TypeName {
+    pub(crate) fn representative<'a>(&'a self, type_name: &'a TypeName) -> &'a TypeName {
         self.0.get(type_name).unwrap_or(type_name)
     }
 }
@@ -86,7 +86,7 @@ impl Turns {
         if !progress.pinned(&step.type_name).is_some_and(may_overwrite) || !Law::OneOwner.is_enforced() {
             return true;
         }
-        let turn = self.by_family.entry(self.families.of(&step.type_name).clone()).or_default();
+        let turn = self.by_family.entry(self.families.representative(&step.type_name).clone()).or_default();
         // No further object is deleted while the replacements of others wait.
         let joins = turn.side == side && (side == Side::Creates || turn.waiting.is_empty());
         if !joins && !turn.running.is_empty() {
@@ -100,7 +100,9 @@ impl Turns {
 
     /// Notes that a step no longer runs, and returns the steps that no longer wait.
     pub(crate) fn end(&mut self, step: &Step) -> Vec<StepId> {
-        let Some(turn) = self.by_family.get_mut(self.families.of(&step.type_name)) else { return Vec::new() };
+        let Some(turn) = self.by_family.get_mut(self.families.representative(&step.type_name)) else {
+            return Vec::new();
+        };
         if turn.running.remove(&step.id) && turn.running.is_empty() {
             std::mem::take(&mut turn.waiting)
         } else {

@@ -14,8 +14,8 @@ mod plans;
 
 use async_trait::async_trait;
 use formwork_core_model::{
-    ClientToken, Handover, InstanceKey, NativeId, OperationErrorCode, OperationStatus, Plan, RowStatus,
-    SecretSlots,
+    ClientToken, InstanceKey, NativeId, OperationErrorCode, OperationStatus, Plan, PlanAttachments,
+    RowStatus, SecretSlots,
 };
 use formwork_engine::{BeginRequest, Engine, EngineOptions, Finished, NoHooks, Registry, SystemClock};
 use formwork_plugin::{
@@ -123,7 +123,7 @@ fn request(plan: Plan) -> BeginRequest {
         plan: Arc::new(plan),
         secrets: SecretSlots::new(),
         concealed_plan: None,
-        handover: Handover::default(),
+        attachments: PlanAttachments::default(),
         rows: Vec::new(),
         minted,
         objects: Vec::new(),

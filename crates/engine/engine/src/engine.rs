@@ -557,7 +557,7 @@ async fn begin(
         plan,
         concealed_plan,
         secrets,
-        mut handover,
+        mut attachments,
         rows,
         minted,
         objects,
@@ -578,8 +578,8 @@ async fn begin(
     let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, &id, &actor, now);
     let claiming = minted.clone();
-    let stored_slots = StoredSlots::of(&rows);
-    let locks = Locks::of(&plan, &rows);
+    let stored_slots = StoredSlots::from_rows(&rows);
+    let locks = Locks::from_plan(&plan, &rows);
     let spec = OperationSpec {
         id: id.clone(),
         plan: Arc::clone(&plan),
@@ -618,8 +618,8 @@ async fn begin(
         finished_at: None,
         failure: None,
     };
-    handover.parallelism = Requester::current().parallelism();
-    let mut slots = seal_all(&shared.key, &id, &handover.stored_with(&secrets));
+    attachments.parallelism = Requester::current().parallelism();
+    let mut slots = seal_all(&shared.key, &id, &attachments.stored_with(&secrets));
     if concealed_plan.is_some() {
         slots.push(seal_plan(&shared.key, &id, &plan));
     }
@@ -650,7 +650,7 @@ async fn begin(
         plan: Arc::clone(&plan),
         operation,
         slots: secrets,
-        handover,
+        attachments,
         stored_slots,
         lease: Lease::keep(&shared, guard, asked_at),
         start_mode: StartMode::Start,

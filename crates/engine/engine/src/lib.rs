@@ -52,7 +52,7 @@ pub use monitor::{CallEnding, CallRecord, Monitor, PluginCall};
 pub use opened_row::OpenedRow;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;
-pub use owners::{DeclaredTargets, Namesake, OwnerFate, OwnerSearch, Reach, may_take_over};
+pub use owners::{DeclaredTargets, NameConflict, OwnerFate, OwnerSearch, Reach, may_take_over};
 pub use private::FreshPrivate;
 pub use reads::contents::Transition;
 pub use reads::discover::{

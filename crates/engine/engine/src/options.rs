@@ -16,7 +16,7 @@ pub struct EngineOptions {
     /// The limits of each operation.
     pub limits: Limits,
     /// The number of slots up to which an operation exceeds those of `limits`, as its targets take more writes.
-    pub max_slots: usize,
+    pub max_permits: usize,
     /// How long a step waits for a missing plugin before it fails with an error that names it (INV-17).
     pub missing_plugin_millis: u64,
     /// How many operations may run at once.
@@ -39,7 +39,7 @@ impl EngineOptions {
             owner,
             lease_millis: 15_000,
             limits: Limits::default(),
-            max_slots: 1024,
+            max_permits: 1024,
             missing_plugin_millis: 10_000,
             max_operations: 256,
             monitor: None,

@@ -9,7 +9,7 @@ use crate::calls::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
 use formwork_core_model::group::{READS, REQUESTED, Requested};
 use formwork_core_model::{
-    Action, Handover, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SlotId, Step,
+    Action, InstanceKey, Json, NativeId, Object, Plan, PlanAttachments, Row, RowId, Secret, SlotId, Step,
     TargetName, TargetRev, TypeName, sha256_hex,
 };
 use formwork_planner::{GroupReads, QuestionKey, data_id};
@@ -96,12 +96,12 @@ impl FreshPrivate {
     }
 
     /// Hands over the bytes of the objects that a plan adopts, and of the data sources that it records.
-    pub fn hand_over(&self, plan: &Plan, handover: &mut Handover) {
+    pub fn hand_over(&self, plan: &Plan, attachments: &mut PlanAttachments) {
         for step in &plan.steps {
             let private =
                 adopted_object(step, plan).and_then(|id| self.get(&step.type_name, &step.target.name, &id));
             if let Some(private) = private {
-                handover.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
+                attachments.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
             }
         }
     }
@@ -172,17 +172,17 @@ pub(crate) struct PendingPrivate(Mutex<HashMap<(RowId, SlotId), Private>>);
 
 impl PendingPrivate {
     /// Collects the bytes that were handed over for objects that are not in their rows yet.
-    pub(crate) fn from_handover<'r>(
+    pub(crate) fn from_attachments<'r>(
         plan: &Plan,
-        handover: &Handover,
+        attachments: &PlanAttachments,
         row_of: impl Fn(&Step) -> Option<&'r Row>,
     ) -> Self {
         let pending = Self::default();
         for step in &plan.steps {
-            let edited = handover.edited.get(&step.id).map(|object| object.native_id.clone());
+            let edited = attachments.edited.get(&step.id).map(|object| object.native_id.clone());
             let is_edit = edited.is_some();
             let Some(native_id) = edited.or_else(|| adopted_object(step, plan)) else { continue };
-            if let Some(bytes) = handover.private_bytes.get(&step.id)
+            if let Some(bytes) = attachments.private_bytes.get(&step.id)
                 && let Some(row) = row_of(step)
                 && (is_edit || !row.has(&step.type_name, &native_id))
             {
@@ -207,7 +207,7 @@ pub(crate) struct PrivateSlots(HashMap<RowId, BTreeSet<SlotId>>);
 
 impl PrivateSlots {
     /// Finds the slots of rows as they are in the store.
-    pub(crate) fn of<'r>(rows: impl Iterator<Item = &'r Row>, registry: &Registry) -> Self {
+    pub(crate) fn from_rows<'r>(rows: impl Iterator<Item = &'r Row>, registry: &Registry) -> Self {
         let slots = rows.map(|row| (row.id.clone(), slots_of(row, registry)));
         Self(slots.filter(|(_, slots)| !slots.is_empty()).collect())
     }

@@ -2,8 +2,8 @@
 
 use crate::calls::rate::Share;
 use formwork_core_model::{
-    ActorId, Catalog, Failure, Handover, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
-    SecretSlots, StepId, Timestamp, TypeName,
+    ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, PlanAttachments, ProjectId, Row,
+    RowId, SecretSlots, StepId, Timestamp, TypeName,
 };
 use formwork_store_core::{AuditRecord, HistoryEntry, LeaseHolder, ObjectWrite, StoreError};
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub struct BeginRequest {
     /// The plaintexts of the plan's slots.
     pub secrets: SecretSlots,
     /// The other facts that the operation needs.
-    pub handover: Handover,
+    pub attachments: PlanAttachments,
     /// All rows of the plan's stacks, and rows of other stacks that steps refer to.
     pub rows: Vec<Row>,
     /// The ids of the plan's new rows: the n-th is `RowRef::New(n)`.

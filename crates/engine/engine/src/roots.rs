@@ -8,7 +8,7 @@ use crate::private::{send_reads, with_requests};
 use formwork_core_model::group::{CallView, EphemeralValues, Requested, is_module_call};
 use formwork_core_model::reserved::DECLARED;
 use formwork_core_model::{
-    Action, Handover, Json, Path, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
+    Action, Json, Path, PlanAttachments, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
 };
 use parking_lot::Mutex;
 use serde_json::json;
@@ -48,10 +48,10 @@ impl DeclaredRoot {
     }
 
     /// The declaration that a step gives an existing root; `None` for any other step.
-    pub fn of_step(step: &Step, secrets: &SecretSlots, handover: &Handover) -> Option<Self> {
+    pub fn of_step(step: &Step, secrets: &SecretSlots, attachments: &PlanAttachments) -> Option<Self> {
         let declares = matches!(step.action, Action::Update | Action::Replace | Action::Record);
         let after = step.after.as_ref().filter(|_| declares && is_module_call(&step.type_name))?;
-        if !CallView::of(after).is_root() {
+        if !CallView::new(after).is_root() {
             return None;
         }
         let mut unknown = Vec::new();
@@ -68,9 +68,9 @@ impl DeclaredRoot {
             Ok(Some(Tree::Plain(known.map(|value| value.expose().clone()).unwrap_or_default())))
         });
         let reads =
-            handover.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));
+            attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));
         let properties = filled.and_then(Tree::into_plain)?;
-        Some(Self::planned(&properties, [&unknown, &secret], handover.requested.get(&step.id), reads))
+        Some(Self::planned(&properties, [&unknown, &secret], attachments.requested.get(&step.id), reads))
     }
 
     /// Adds it to the configuration of the root's target.

@@ -315,13 +315,13 @@ fn record_id(target: &RowId) -> String {
 
 /// Whether a target's configuration has no value but its type.
 fn sets_nothing(target: &Stored) -> bool {
-    let config = TargetView::of(target).comparable_config();
+    let config = TargetView::new(target).comparable_config();
     let mut members = config.as_object().into_iter().flatten();
     members.all(|(key, value)| value.is_null() || key.eq_ignore_ascii_case("type"))
 }
 
 fn config_digest(target: &Stored) -> String {
-    sha256_hex(&canonical_bytes(&TargetView::of(target).comparable_config()))
+    sha256_hex(&canonical_bytes(&TargetView::new(target).comparable_config()))
 }
 
 #[cfg(test)]

@@ -161,7 +161,7 @@ pub(crate) struct StoredSlots(BTreeMap<RowId, BTreeSet<SlotId>>);
 
 impl StoredSlots {
     /// Finds the slots of stored rows. A stored row has exactly the slots that it mentions.
-    pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Self {
+    pub(crate) fn from_rows<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Self {
         let mut stored_slots = Self::default();
         for row in rows {
             stored_slots.set(&row.id, mentioned(row));
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn a_row_keeps_the_slots_it_mentions_and_wipes_the_others() {
-        let mut stored_slots = StoredSlots::of([&row_with(&[])]);
+        let mut stored_slots = StoredSlots::from_rows([&row_with(&[])]);
         let kept = stored_slots.follow(&[row_with(&["s1"])], &slots(), &key());
         let [RowSlot { slot, sealed: Some(sealed), .. }] = kept.as_slice() else { panic!("{kept:?}") };
         let opened = open_row_slot(&key(), &"row".into(), slot, sealed).expect("it opens for the row");

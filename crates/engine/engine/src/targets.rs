@@ -88,7 +88,10 @@ impl TargetLocation {
 
     /// Like [`config`](Self::config), for the target of an object that supplies a secret to another target. Its
     /// configuration may not itself refer to another resource's secret.
-    pub(crate) async fn lenders_config(&self, providers: &SecretFetcher<'_>) -> Result<Config, Failure> {
+    pub(crate) async fn secret_source_config(
+        &self,
+        providers: &SecretFetcher<'_>,
+    ) -> Result<Config, Failure> {
         self.config_with(providers, &SecretSlots::new(), SecretReferences::Refused).await
     }
 

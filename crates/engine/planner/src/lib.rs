@@ -28,6 +28,7 @@
 
 mod change;
 mod check;
+mod dummy_value_opinion;
 mod findings;
 mod graph;
 mod moves;
@@ -39,7 +40,6 @@ mod provider_value;
 mod reference_names;
 mod request;
 mod secrecy;
-mod stand_in_opinion;
 
 pub use change::{
     ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,
@@ -60,8 +60,8 @@ pub use moves::{
 };
 pub use object_name::{ObjectName, with_plain_path};
 pub use opinion::{
-    GroupReads, Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget,
-    QuestionValue, Report, SecretOutputs, data_id, is_null_output,
+    GroupReads, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget,
+    QuestionValue, Report, SecretOutputs, SecretSource, data_id, is_null_output,
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{

@@ -23,7 +23,7 @@ pub struct ObjectName {
 
 impl ObjectName {
     /// The name of an object; `None` if its provider chose its id.
-    pub fn of(rules: &dyn TypeRules, object: &Object) -> Option<Self> {
+    pub fn from_object(rules: &dyn TypeRules, object: &Object) -> Option<Self> {
         let id = object.native_id.as_str();
         // Use the unique properties that the type declares. Otherwise infer the naming properties from the id.
         let (mut paths, is_unique) = match (unique_paths(rules), without_id_suffix(id)) {
@@ -225,7 +225,7 @@ mod tests {
             unset: Vec::new(),
             certainty: Certainty::Certain,
         };
-        let paths = ObjectName::of(&rules, &object)?.paths;
+        let paths = ObjectName::from_object(&rules, &object)?.paths;
         Some(paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
     }
 

@@ -29,7 +29,7 @@ impl std::fmt::Display for QuestionKey {
 pub struct Opinions {
     /// The answers.
     pub answers: FxHashMap<QuestionKey, Opinion>,
-    /// Whether the caller may plan but not apply. If so, no stand-in has a new reference to another stack's secret, and the
+    /// Whether the caller may plan but not apply. If so, no dummy value has a new reference to another stack's secret, and the
     /// pipeline decides which questions may be asked.
     pub restricted: bool,
     /// The questions that may not be asked. Their resources are planned as if their targets were not known yet.
@@ -63,11 +63,11 @@ pub struct Question {
     pub target: Arc<QuestionTarget>,
     /// The properties that would be sent.
     pub properties: QuestionValue,
-    /// The same with stand-ins for the values that generators are yet to draw, if it has any. Its answer is
-    /// [added](Opinion::add_stand_in) to the other.
-    pub stand_in: Option<Box<QuestionValue>>,
-    /// The resource of another stack whose secret the stand-ins would have, if they are left out for that reason.
-    pub stand_in_lender: Option<Label>,
+    /// The same with dummy values for the values that generators are yet to draw, if it has any. Its answer is
+    /// [added](Opinion::add_dummy_value) to the other.
+    pub dummy_value: Option<Box<QuestionValue>>,
+    /// The resource of another stack whose secret the dummy values would have, if they are left out for that reason.
+    pub dummy_value_secret_source: Option<Label>,
     /// Its object with the properties that were last read; `None` for a create.
     pub object: Option<(NativeId, Stored)>,
     /// Whether the plan first changes something that the resource depends on. For a group, references do not count.
@@ -102,8 +102,8 @@ impl Question {
             type_name: step.type_name.clone(),
             target: Arc::new(QuestionTarget { name: step.target.name.clone(), declared }),
             properties: QuestionValue::of_step(step, secrets)?,
-            stand_in: None,
-            stand_in_lender: None,
+            dummy_value: None,
+            dummy_value_secret_source: None,
             object: None,
             pending_dependencies: false,
             dependencies: Vec::new(),
@@ -159,12 +159,12 @@ impl QuestionValue {
     }
 
     /// A resource of another stack whose secret it has, and to which its own `row` does not refer yet.
-    pub fn new_lender(&self, stack: &StackId, row: Option<&Row>) -> Option<&Lender> {
+    pub fn new_secret_source(&self, stack: &StackId, row: Option<&Row>) -> Option<&SecretSource> {
         self.secrets.iter().flat_map(|(_, pieces)| pieces).find_map(|piece| {
-            let Piece::Lent(lender) = piece else { return None };
+            let Piece::Lent(secret_source) = piece else { return None };
             let is_applied =
-                row.zip(lender.row.as_ref()).is_some_and(|(row, id)| row.references.contains(id));
-            (lender.stack != *stack && !is_applied).then_some(&**lender)
+                row.zip(secret_source.row.as_ref()).is_some_and(|(row, id)| row.references.contains(id));
+            (secret_source.stack != *stack && !is_applied).then_some(&**secret_source)
         })
     }
 
@@ -188,7 +188,7 @@ pub enum Piece {
     /// A value that the planner knows.
     Value(Secret<Json>),
     /// A secret of another resource.
-    Lent(Box<Lender>),
+    Lent(Box<SecretSource>),
     /// The first piece of a computed secret. The other pieces are its operands.
     Formula(formwork_core_model::Formula),
     /// An operand that is not secret.
@@ -197,7 +197,7 @@ pub enum Piece {
 
 /// A secret among the properties of another resource's object.
 #[derive(Clone, Debug)]
-pub struct Lender {
+pub struct SecretSource {
     /// The resource's row, unless it is new.
     pub row: Option<RowId>,
     /// Its stack.
@@ -243,10 +243,10 @@ pub struct Opinion {
     pub reads: Option<GroupReads>,
     /// The secret outputs of a group that change to values which are known already.
     pub secret_outputs: Option<SecretOutputs>,
-    /// Whether the object is replaced with stand-ins for the generated values, and so will be with the real ones.
-    pub replaces_for_stand_in: bool,
-    /// The secret outputs of a group that change with those stand-ins.
-    pub stand_in_outputs: Option<SecretOutputs>,
+    /// Whether the object is replaced with dummy values for the generated values, and so will be with the real ones.
+    pub replaces_for_dummy_value: bool,
+    /// The secret outputs of a group that change with those dummy values.
+    pub dummy_value_outputs: Option<SecretOutputs>,
     /// The report, if the question has asked for one.
     pub report: Option<Report>,
     /// The applied and the declared code of a root module that changes.

@@ -12,7 +12,7 @@ pub struct ReferenceNames<'a> {
 
 impl<'a> ReferenceNames<'a> {
     /// The names for a plan with these steps.
-    pub fn of(steps: &'a [Step]) -> Self {
+    pub fn from_steps(steps: &'a [Step]) -> Self {
         let mut types = FxHashMap::default();
         let mut shared = FxHashSet::default();
         for step in steps {

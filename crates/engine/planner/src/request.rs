@@ -2,9 +2,9 @@
 
 use crate::{MoveFacts, Opinions, Question, Skips};
 use formwork_core_model::{
-    Catalog, Certainty, Desired, Diagnostics, Handover, InstanceKey, Json, NativeId, Object, Observation,
-    OperationKind, Plan, PluginHints, Ref, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId,
-    StackKey, Stored, TargetName, TargetRev, Timestamp, TypeName,
+    Catalog, Certainty, Desired, Diagnostics, InstanceKey, Json, NativeId, Object, Observation,
+    OperationKind, Plan, PlanAttachments, PluginHints, Ref, ResourceDesired, Row, RowId, Schema, SecretSlots,
+    StackId, StackKey, Stored, TargetName, TargetRev, Timestamp, TypeName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ impl ImportKey {
     }
 
     /// The object that a resource imports, if it imports one.
-    pub fn of(resource: &ResourceDesired) -> Option<Self> {
+    pub fn from_resource(resource: &ResourceDesired) -> Option<Self> {
         Some(Self::new(resource, resource.import.as_ref()?))
     }
 }
@@ -150,7 +150,7 @@ pub struct PlanOutput {
     /// The plaintext of each secret slot in the plan's inputs.
     pub secrets: SecretSlots,
     /// The other facts that the operation needs.
-    pub handover: Handover,
+    pub attachments: PlanAttachments,
     /// Warnings for the user.
     pub warnings: Diagnostics,
     /// The facts that plugins have reported about its resources.

@@ -43,20 +43,20 @@ impl<'s> SecrecyRule<'s> {
             Self::Root(schema) => {
                 match schema.property(name).map(|property| (&property.hint, property.within.as_deref())) {
                     Some((hint, within)) if hint.opaque || hint.write_only && within.is_none() => Self::Whole,
-                    Some((hint, Some(within))) => Self::of(hint.write_only, within),
+                    Some((hint, Some(within))) => Self::new(hint.write_only, within),
                     _ => Self::Shown,
                 }
             }
             Self::Within(hints) => {
                 let key = hints.key(name);
-                Self::of(key.hint.write_only, &key.within)
+                Self::new(key.hint.write_only, &key.within)
             }
             Self::Shown | Self::Strings | Self::Whole => self,
         }
     }
 
     /// The rule for a key with these hints.
-    fn of(write_only: bool, within: &'s NestedHints) -> Self {
+    fn new(write_only: bool, within: &'s NestedHints) -> Self {
         match (write_only, within.named.is_empty() && within.any.is_none()) {
             (true, _) => Self::Strings,
             (false, true) => Self::Shown,

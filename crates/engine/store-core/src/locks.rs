@@ -133,7 +133,7 @@ impl Locks {
     }
 
     /// The locks of a plan that was made from `rows`: its stacks, and each shared target that it uses or changes.
-    pub fn of(plan: &Plan, rows: &[Row]) -> Self {
+    pub fn from_plan(plan: &Plan, rows: &[Row]) -> Self {
         let stacks = plan.stacks.iter().map(|stack| &stack.id).filter(|id| !is_target_stack(id));
         let mut locks = Self::of_stacks(stacks.cloned());
         let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();

@@ -100,7 +100,7 @@ impl TypeRules for CustomType {
     /// Reports the violations of the JSON Schema that the generic property checks do not find, as far as they are
     /// certain before references have values.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
-        let known = Known::of(properties);
+        let known = Known::from_declared(properties);
         for violation in self.shape.violations(&known, CheckScope::TheRest) {
             context.report(&violation.path, |path| {
                 Diagnostic::error(violation.code, path, violation.message.clone())

@@ -14,7 +14,7 @@ pub struct Known {
 
 impl Known {
     /// Takes a declaration's literal values and secrets, and marks its references as unknown.
-    pub fn of(declared: &Expr) -> Self {
+    pub fn from_declared(declared: &Expr) -> Self {
         let mut unknown = Vec::new();
         let value = Secret::new(to_json(declared, &mut Path::root(), &mut unknown));
         Self { value, unknown }
@@ -129,7 +129,8 @@ mod tests {
     fn expressions_are_unknown_and_secrets_are_known() {
         let secret = Expr::Leaf(ExprLeaf::Secret(Secret::new(json!("pw"))));
         let tags = Expr::array(vec![json!("a").into(), unknown()]);
-        let known = Known::of(&object(vec![("token", secret), ("tags", tags), ("n", json!(1).into())]));
+        let known =
+            Known::from_declared(&object(vec![("token", secret), ("tags", tags), ("n", json!(1).into())]));
         assert_eq!(*known.value(), json!({"token": "pw", "tags": ["a", null], "n": 1}));
         assert_eq!(known.unknown(), [Path::of(["tags"]).index(1)]);
         assert!(!format!("{known:?}").contains("pw"));
@@ -139,7 +140,7 @@ mod tests {
     fn what_is_unknown_is_left_out_whole() {
         let tags = Expr::array(vec![json!("a").into(), unknown(), unknown()]);
         let inner = object(vec![("id", unknown()), ("kept", json!(2).into())]);
-        let known = Known::of(&object(vec![("tags", tags), ("inner", inner)]));
+        let known = Known::from_declared(&object(vec![("tags", tags), ("inner", inner)]));
         let (value, left_out) = known.without_unknown();
         assert_eq!(*value.expose(), json!({"inner": {"kept": 2}}));
         assert_eq!(left_out, [Path::of(["tags"]), Path::of(["inner", "id"])]);

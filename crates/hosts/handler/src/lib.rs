@@ -27,7 +27,7 @@ mod violation;
 pub use known::Known;
 pub use plugin::Now;
 pub use protocol::LONGEST_ID;
-pub use registration::{Problem, RegistrationError, Surroundings};
+pub use registration::{Problem, RegistrationContext, RegistrationError};
 pub use signature::{IDEMPOTENCY_HEADER, SIGNATURE_HEADER, signature};
 pub use transport::LARGEST_ANSWER;
 
@@ -46,7 +46,7 @@ pub struct CustomTypes {
 }
 
 impl CustomTypes {
-    fn of(types: Vec<CustomType>, transport: Transport) -> Self {
+    fn from_types(types: Vec<CustomType>, transport: Transport) -> Self {
         Self { types: types.into_iter().map(Arc::new).collect(), transport }
     }
 

@@ -93,16 +93,16 @@ impl fmt::Display for ProblemLines<'_> {
 }
 
 /// The built-in types and the environment that a registration file is checked against.
-pub struct Surroundings<'a> {
+pub struct RegistrationContext<'a> {
     /// The types that exist already.
     pub built_in: &'a [TypeName],
     /// Looks up an environment variable: the secret of a handler, or a proxy variable.
     pub variable: &'a dyn Fn(&str) -> Option<Secret<String>>,
 }
 
-impl fmt::Debug for Surroundings<'_> {
+impl fmt::Debug for RegistrationContext<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Surroundings").field("built_in", &self.built_in).finish_non_exhaustive()
+        f.debug_struct("RegistrationContext").field("built_in", &self.built_in).finish_non_exhaustive()
     }
 }
 
@@ -111,10 +111,13 @@ impl CustomTypes {
     ///
     /// # Errors
     /// Everything that is wrong with it, at once.
-    pub fn load(file: &Path, surroundings: &Surroundings<'_>) -> Result<Self, RegistrationError> {
+    pub fn load(
+        file: &Path,
+        registration_context: &RegistrationContext<'_>,
+    ) -> Result<Self, RegistrationError> {
         let text = formwork_diagnostics::text::read(file)
             .map_err(|reason| RegistrationError::Unreadable { file: file.to_owned(), reason })?;
-        Self::parse(file, &text, surroundings)
+        Self::parse(file, &text, registration_context)
     }
 
     /// Reads the text of a registration file.
@@ -124,17 +127,18 @@ impl CustomTypes {
     pub fn parse(
         file: &Path,
         text: &str,
-        surroundings: &Surroundings<'_>,
+        registration_context: &RegistrationContext<'_>,
     ) -> Result<Self, RegistrationError> {
         let value: Json = serde_json::from_str(text).map_err(|reason| {
             let mistake = formwork_diagnostics::json_mistake(text, reason.line(), reason.column());
             RegistrationError::Unparsable { mistake, file: file.to_owned(), reason }
         })?;
-        let mut parser = RegistrationParser { surroundings, entry: None, problems: Vec::new() };
+        let mut parser = RegistrationParser { registration_context, entry: None, problems: Vec::new() };
         let types = parser.file(value);
         if parser.problems.is_empty() {
-            let variable = |name: &str| (surroundings.variable)(name).map(|value| value.expose().clone());
-            return Ok(Self::of(types, Transport::new(Proxies::from_variables(variable))));
+            let variable =
+                |name: &str| (registration_context.variable)(name).map(|value| value.expose().clone());
+            return Ok(Self::from_types(types, Transport::new(Proxies::from_variables(variable))));
         }
         Err(RegistrationError::Invalid { file: file.to_owned(), problems: parser.problems })
     }
@@ -142,7 +146,7 @@ impl CustomTypes {
 
 /// Parses a registration file and collects all of its problems.
 struct RegistrationParser<'a> {
-    surroundings: &'a Surroundings<'a>,
+    registration_context: &'a RegistrationContext<'a>,
     /// The index of the entry that is being parsed.
     entry: Option<usize>,
     problems: Vec<Problem>,
@@ -220,7 +224,7 @@ impl RegistrationParser<'_> {
             return None;
         }
         let type_name = TypeName::from(name);
-        if self.surroundings.built_in.contains(&type_name) {
+        if self.registration_context.built_in.contains(&type_name) {
             self.problem(format!("'{name}' is a built-in formation resource type and cannot be redefined"));
             return None;
         }
@@ -276,7 +280,7 @@ impl RegistrationParser<'_> {
             self.problem("`handler.secret_env` must be a string naming an environment variable");
             return None;
         };
-        let secret = (self.surroundings.variable)(name).filter(|value| !value.expose().is_empty());
+        let secret = (self.registration_context.variable)(name).filter(|value| !value.expose().is_empty());
         if secret.is_none() {
             self.problem(format!("environment variable `{name}` is not set or is empty"));
         }

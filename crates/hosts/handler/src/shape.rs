@@ -146,7 +146,7 @@ impl Shape {
         let certain = found.into_iter().filter(|error| is_certain(error, known.unknown()));
         let wanted =
             certain.filter(|error| asked == CheckScope::Everything || !self.is_covered_by_summary(error));
-        wanted.flat_map(|error| Violation::of(&error)).collect()
+        wanted.flat_map(|error| Violation::from_error(&error)).collect()
     }
 
     /// Whether a check against [`Shape::schema`] reports the same error.

@@ -1,6 +1,6 @@
 //! The registration file: every rule, with the words that an operator reads.
 
-use crate::{CustomTypes, Problem, RegistrationError, Surroundings};
+use crate::{CustomTypes, Problem, RegistrationContext, RegistrationError};
 use formwork_core_model::{
     Catalog as _, LookupRule, Replacement, RetryRule, Secret, TypeName, TypeRules, WriteOnlyRule,
 };
@@ -18,8 +18,8 @@ fn variable(name: &str) -> Option<Secret<String>> {
 
 fn read(text: &str) -> Result<CustomTypes, RegistrationError> {
     let built_in = [TypeName::from("agent"), TypeName::from("tool")];
-    let surroundings = Surroundings { built_in: &built_in, variable: &variable };
-    CustomTypes::parse(Path::new("types.json"), text, &surroundings)
+    let registration_context = RegistrationContext { built_in: &built_in, variable: &variable };
+    CustomTypes::parse(Path::new("types.json"), text, &registration_context)
 }
 
 /// The example registration.
@@ -150,8 +150,9 @@ fn all_problems_of_all_entries_come_at_once_each_with_its_file_and_entry() {
 
 #[test]
 fn a_file_that_is_not_there_is_named() {
-    let surroundings = Surroundings { built_in: &[], variable: &variable };
-    let error = CustomTypes::load(Path::new("/nowhere/types.json"), &surroundings).expect_err("refused");
+    let registration_context = RegistrationContext { built_in: &[], variable: &variable };
+    let error =
+        CustomTypes::load(Path::new("/nowhere/types.json"), &registration_context).expect_err("refused");
     assert_eq!(
         error.to_string(),
         "Could not read formation resource type config (/nowhere/types.json): No such file or directory (os error 2)"

@@ -22,7 +22,7 @@ impl Violation {
     }
 
     /// Converts a validation error to one violation, or to one for each unexpected property.
-    pub(crate) fn of(error: &ValidationError<'_>) -> Vec<Self> {
+    pub(crate) fn from_error(error: &ValidationError<'_>) -> Vec<Self> {
         let at = path_of(error.instance_path());
         let one = |path: Path, code, message| vec![Self { path, code, message }];
         match error.kind() {

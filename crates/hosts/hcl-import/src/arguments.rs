@@ -65,7 +65,7 @@ impl Translator<'_> {
             Shape::Bool => Ty::Bool,
             _ => return None,
         };
-        let mut mentions = Mentions::of(declaration.declared.attribute(key)?);
+        let mut mentions = Mentions::from_expression(declaration.declared.attribute(key)?);
         // `each.key` and `each.value` belong to the loop of the resource that is read, not to the reader's loop.
         mentions.0.retain(|address| !address.starts_with("each."));
         let is_known =

@@ -164,8 +164,8 @@ impl Translator<'_> {
                 if let Some(position) = data_source {
                     self.mark_unusable(position, key, &gap);
                 }
-                let stand_in = self.refuse(member.span(), &format!("`{key}`"), &gap);
-                written.lines.push(format!("{} = {stand_in}", self.names.property(key)));
+                let substitute = self.refuse(member.span(), &format!("`{key}`"), &gap);
+                written.lines.push(format!("{} = {substitute}", self.names.property(key)));
                 continue;
             };
             let at = at.below(Some(&format!("/{key}")));
@@ -185,7 +185,7 @@ impl Translator<'_> {
                 written.lines.extend(self.data_argument(position, member, field, &at));
                 continue;
             }
-            if self.lessons.failed.get(&name) == Some(&Failure::Value) {
+            if self.corrections.failed.get(&name) == Some(&Failure::Value) {
                 written.lines.extend(self.rejected_translation(member, field, &at));
             }
             let translated =

@@ -34,9 +34,9 @@ const PUBLIC_SLOT: Slot = Slot { is_secret: false, secrets: Secrets::Checked };
 impl Translator<'_> {
     /// The value that Terraform gives an expression, in place of its translation.
     ///
-    /// If Terraform has not been asked yet, this records the question and returns a stand-in.
+    /// If Terraform has not been asked yet, this records the question and returns a placeholder.
     pub(crate) fn answer(&mut self, expression: &Expression, gap: &Gap) -> Translated {
-        let mentions = Mentions::of(expression);
+        let mentions = Mentions::from_expression(expression);
         self.record_wanted_lookups(expression.span().as_ref(), mentions.clone());
         // If the value differs between instances, the question asks for a map of all of them, by instance key.
         let own_loop = if mentions.vary() { self.own_loop.clone() } else { None };
@@ -56,7 +56,7 @@ impl Translator<'_> {
         } else {
             None
         };
-        let term = match written.as_ref().or_else(|| self.lessons.answers.get(&question)) {
+        let term = match written.as_ref().or_else(|| self.corrections.answers.get(&question)) {
             Some(ConsoleAnswer::Value(value)) if self.withheld.allows_all(value, secrecy) => {
                 Term::of_json(value)
             }
@@ -136,7 +136,7 @@ impl Translator<'_> {
             if ["source", "version"].contains(&key) && formwork_hcl::literal(&input.value).is_none() {
                 self.freeze(Frozen {
                     span: input.span(),
-                    mentions: Mentions::of(&input.value),
+                    mentions: Mentions::from_expression(&input.value),
                     outcome: format!("`{key}` of `{address}` is replaced by its current value"),
                     gap: &Gap::new("a project locks its modules"),
                 });
@@ -164,8 +164,8 @@ impl Translator<'_> {
                     nulls.extend(null);
                 }
                 Err(gap) => {
-                    let stand_in = self.refuse(input.span(), &format!("`{key}` of `{address}`"), &gap);
-                    lines.push(format!("{name} = {stand_in}"));
+                    let substitute = self.refuse(input.span(), &format!("`{key}` of `{address}`"), &gap);
+                    lines.push(format!("{name} = {substitute}"));
                 }
             }
         }
@@ -187,7 +187,7 @@ impl Translator<'_> {
         let expression = &input.value;
         let shape = Shape::of_variable(&variable.kind);
         let is_secret = variable.sensitive || variable.ephemeral;
-        let dependencies = self.dependencies(Mentions::of(expression));
+        let dependencies = self.dependencies(Mentions::from_expression(expression));
         let is_cyclic = dependencies.iter().any(|on| self.reaches(*on, position));
         let usable = if is_cyclic {
             Err(Gap::because(Cause::Cycle, "the module and the values that it uses depend on each other"))
@@ -356,9 +356,9 @@ impl Translator<'_> {
             {
                 Ok(written) => lines.extend(written),
                 Err(gap) => {
-                    let stand_in = self.refuse(member.span(), &subject, &gap);
+                    let substitute = self.refuse(member.span(), &subject, &gap);
                     lines.push(format!(
-                        "{} = {stand_in}",
+                        "{} = {substitute}",
                         self.names.property(fields.get(key).map_or(key, |field| field.name.as_str()))
                     ));
                 }

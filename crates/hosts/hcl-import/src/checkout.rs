@@ -10,12 +10,12 @@ use formwork_hcl::hcl::edit::expr::{Expression, FuncCall};
 
 /// The name of the variable that stands for `terraform.workspace`.
 pub fn workspace_variable(configuration: &Configuration) -> String {
-    VariableNames::of(configuration).take("workspace")
+    VariableNames::from_configuration(configuration).take("workspace")
 }
 
 /// The name of the variable with the stack's label.
 pub fn stack_variable(configuration: &Configuration) -> String {
-    VariableNames::of(configuration).take("stack_name")
+    VariableNames::from_configuration(configuration).take("stack_name")
 }
 
 /// The argument of `call`, if it calls `function` with exactly one argument.
@@ -29,7 +29,7 @@ fn is_path(expression: &Expression, members: &[&str]) -> bool {
     let is_member =
         |address: &String| address.strip_prefix("path.").is_some_and(|name| members.contains(&name));
     expression.as_traversal().is_some_and(|traversal| traversal.expr.as_variable().is_some())
-        && matches!(&Mentions::of(expression).0[..], [only] if is_member(only))
+        && matches!(&Mentions::from_expression(expression).0[..], [only] if is_member(only))
 }
 
 /// Whether an expression is the absolute path of the root module.

@@ -10,7 +10,7 @@ use crate::names::string;
 use crate::shape::{Field, Fields, Shape};
 use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{Section, Translator, site};
-use crate::{Draft, Lessons, Source};
+use crate::{Corrections, Draft, Source};
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::visit::Visit as _;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,8 +37,8 @@ pub(crate) struct DataSourceFindings {
 }
 
 /// Translates a configuration with the lookups that it needs.
-pub(crate) fn translate(source: &Source<'_>, lessons: &Lessons) -> Result<Draft, Vec<String>> {
-    let attempt = |choices: &DataSourceChoices| Translator::new(source, lessons, choices)?.document();
+pub(crate) fn translate(source: &Source<'_>, corrections: &Corrections) -> Result<Draft, Vec<String>> {
+    let attempt = |choices: &DataSourceChoices| Translator::new(source, corrections, choices)?.document();
     let mut choices = DataSourceChoices::default();
     let (draft, first) = attempt(&choices)?;
     if first.wanted.is_empty() && first.unusable.is_empty() {

@@ -10,7 +10,7 @@ use crate::secrets::WithheldSecrets;
 use crate::shape::{Field, Fields, Shape, fields};
 use crate::term::Ty;
 use crate::translator::{Reads, Translator, place, warning};
-use crate::{Cause, Class, Lessons, Module, Source, is_remote_state};
+use crate::{Cause, Class, Corrections, Module, Source, is_remote_state};
 use formwork_hcl::hcl::edit::Ident;
 use formwork_hcl::hcl::edit::expr::{Expression, ObjectKey};
 use formwork_hcl::hcl::edit::visit::Visit as _;
@@ -73,7 +73,7 @@ impl Declaration<'_> {
 
 /// The text of a reference such as `aws.west`, without its layout.
 fn reference_text(expression: &Expression) -> String {
-    let mentions = Mentions::of(expression).0;
+    let mentions = Mentions::from_expression(expression).0;
     let plain =
         || expression.as_variable().map(Ident::as_str).or_else(|| expression.as_str()).map(str::to_owned);
     mentions.into_iter().next().or_else(plain).unwrap_or_default()
@@ -195,7 +195,7 @@ impl<'a> Translator<'a> {
     /// Declares the blocks of the configuration. Fails if the state has an object that none of them declares.
     pub(crate) fn new(
         source: &'a Source<'a>,
-        lessons: &'a Lessons,
+        corrections: &'a Corrections,
         choices: &'a DataSourceChoices,
     ) -> Result<Self, Vec<String>> {
         let configuration = source.configuration;
@@ -227,7 +227,7 @@ impl<'a> Translator<'a> {
             .filter_map(|declared| Some((address_of(declared)?, (declared, None))));
         let mut this = Self {
             source,
-            lessons,
+            corrections,
             choices,
             findings: DataSourceFindings::default(),
             variables: configuration.variables().map_err(|error| vec![error.to_string()])?,

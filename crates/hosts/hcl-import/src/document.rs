@@ -201,7 +201,7 @@ impl<'a> Translator<'a> {
         let is_secret = declared.attribute("sensitive").is_some_and(|flag| flag.as_bool() != Some(false))
             || self.source.state.sensitive_outputs.iter().any(|output| output == name);
         // A sensitive output can use secret variables.
-        let is_hidden = is_secret && self.keeps_secret_variables(Mentions::of(expression));
+        let is_hidden = is_secret && self.keeps_secret_variables(Mentions::from_expression(expression));
         let translated = self.check_not_failed_before(&own).and_then(|()| {
             if is_hidden {
                 self.tracking_reads(|this| this.term(expression)).0
@@ -226,18 +226,20 @@ impl<'a> Translator<'a> {
         let term = match (value, stored) {
             (Ok(term), _) => term,
             (Err(gap), Some(stored))
-                if self.withheld.allows_all(stored, self.secrecy(Mentions::of(expression), &gap)) =>
+                if self
+                    .withheld
+                    .allows_all(stored, self.secrecy(Mentions::from_expression(expression), &gap)) =>
             {
                 self.freeze(Frozen {
                     span: expression.span(),
-                    mentions: Mentions::of(expression),
+                    mentions: Mentions::from_expression(expression),
                     outcome: format!("the output `{name}` has the state's value"),
                     gap: &gap,
                 });
                 Term::of_json(stored)
             }
             (Err(gap), _) => {
-                self.record_wanted_lookups(expression.span().as_ref(), Mentions::of(expression));
+                self.record_wanted_lookups(expression.span().as_ref(), Mentions::from_expression(expression));
                 return Some(self.leave_out(None, &format!("the output `{name}`"), &gap));
             }
         };

@@ -1,5 +1,5 @@
 //! The result of one translation ([`Draft`]), and the failures of its evaluation that the next one avoids
-//! ([`Lessons`]).
+//! ([`Corrections`]).
 
 use crate::data_sources::LOOKUP_SITE;
 use crate::term::Gap;
@@ -42,7 +42,7 @@ pub enum ConsoleAnswer {
 
 /// The answers and failures from earlier drafts.
 #[derive(Default)]
-pub struct Lessons {
+pub struct Corrections {
     /// The answers to their questions.
     pub answers: BTreeMap<String, ConsoleAnswer>,
     /// The sites whose translation failed. A site is an argument, a loop, a local or an output.
@@ -99,7 +99,7 @@ pub struct Draft {
     pub(crate) outputs: BTreeMap<String, Json>,
 }
 
-impl Lessons {
+impl Corrections {
     /// Whether only a plan can tell if the last draft fits the state.
     pub fn has_doubts(&self) -> bool {
         !self.doubts.is_empty()
@@ -142,37 +142,45 @@ impl Draft {
 
     /// Marks the sites of these lines, at which evaluation failed, as failed. Returns whether the next draft will
     /// differ.
-    pub fn learn_from_errors(&self, lines: &[(String, usize)], lessons: &mut Lessons) -> bool {
-        let before = lessons.failed.len();
+    pub fn learn_from_errors(&self, lines: &[(String, usize)], corrections: &mut Corrections) -> bool {
+        let before = corrections.failed.len();
         for site in self.sites_of(lines) {
-            lessons.failed.insert(site.clone(), Failure::Evaluation);
+            corrections.failed.insert(site.clone(), Failure::Evaluation);
         }
         // The error of a property's default has no line.
         if lines.is_empty() && self.sites.values().flatten().any(|site| site == VALIDATION_SITE) {
-            lessons.failed.insert(VALIDATION_SITE.to_owned(), Failure::Evaluation);
+            corrections.failed.insert(VALIDATION_SITE.to_owned(), Failure::Evaluation);
         }
-        lessons.failed.len() > before
+        corrections.failed.len() > before
     }
 
     /// Compares the evaluated outputs with the state's. They have null for references and secrets. Returns whether the next
     /// draft will differ.
-    pub fn learn_from_outputs(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
-        let before = lessons.failed.len();
+    pub fn learn_from_outputs(
+        &self,
+        evaluated: &BTreeMap<String, Json>,
+        corrections: &mut Corrections,
+    ) -> bool {
+        let before = corrections.failed.len();
         for (name, stored) in &self.outputs {
             if evaluated.get(name).is_some_and(|own| !is_same_output(own, stored)) {
-                lessons.failed.entry(format!("output.{name}")).or_insert(Failure::Value);
+                corrections.failed.entry(format!("output.{name}")).or_insert(Failure::Value);
             }
         }
-        lessons.failed.len() > before
+        corrections.failed.len() > before
     }
 
     /// Compares the evaluated resources with the state. They are given by label, with null for references and secrets.
     /// Returns whether the next draft will differ.
-    pub fn learn_from_values(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
-        let before = lessons.failed.len();
-        lessons.doubts.clear();
-        if !self.frozen_secrets.is_subset(&lessons.frozen_secrets) {
-            lessons.frozen_secrets.extend(self.frozen_secrets.iter().cloned());
+    pub fn learn_from_values(
+        &self,
+        evaluated: &BTreeMap<String, Json>,
+        corrections: &mut Corrections,
+    ) -> bool {
+        let before = corrections.failed.len();
+        corrections.doubts.clear();
+        if !self.frozen_secrets.is_subset(&corrections.frozen_secrets) {
+            corrections.frozen_secrets.extend(self.frozen_secrets.iter().cloned());
             return true;
         }
         for ExpectedInstances { address, labels, may_have_more, values } in &self.expected {
@@ -182,17 +190,17 @@ impl Draft {
                 near.take_while(|label| label.starts_with(address)).filter(|label| selects(address, label));
             let has_all = labels.iter().all(|label| evaluated.contains_key(label));
             if !has_all || !may_have_more && own.count() > labels.len() {
-                lessons.failed.insert(address.clone(), Failure::Instances);
+                corrections.failed.insert(address.clone(), Failure::Instances);
                 continue;
             }
             for (label, key, stored) in values {
                 if evaluated.get(label).is_some_and(|own| !could_be_stored_as(&own[key], stored)) {
                     let site = format!("{address}/{key}");
-                    lessons.doubts.push(Doubt { site, label: label.clone(), key: key.clone() });
+                    corrections.doubts.push(Doubt { site, label: label.clone(), key: key.clone() });
                 }
             }
         }
-        lessons.failed.len() > before
+        corrections.failed.len() > before
     }
 }
 

@@ -25,7 +25,8 @@ const ARCHIVE_DIGESTS: [(&str, &str); 6] = [
 fn named_archive(path: &Expression) -> Option<(&Expression, Steps<'_>)> {
     let traversal = path.as_traversal()?;
     let (before, last) = traversal.operators.split_at(traversal.operators.len().checked_sub(1)?);
-    let is_archive = Mentions::of(path).0.first()?.trim_start_matches("data.").starts_with("archive_file.");
+    let is_archive =
+        Mentions::from_expression(path).0.first()?.trim_start_matches("data.").starts_with("archive_file.");
     (is_archive && attribute(last)?.0 == "output_path").then_some((&traversal.expr, before))
 }
 

@@ -62,7 +62,7 @@ impl Translator<'_> {
             && let Some(declared) = self.current
             && let Some(over) = declared.attribute("count").or_else(|| declared.attribute("for_each"))
         {
-            mentions.1.extend(Mentions::of(over).1);
+            mentions.1.extend(Mentions::from_expression(over).1);
         }
         for address in search.behind(mentions) {
             if !self.pins.contains_key(&address)

@@ -79,7 +79,7 @@ impl InputSearch<'_> {
         }
         let output = configuration.of_kind("output").find(|block| block.label(0) == Some(member))?;
         let inner = InputSearch { configuration, modules: &BTreeMap::new(), follows_loops: true };
-        let behind = inner.behind(Mentions::of(output.attribute("value")?));
+        let behind = inner.behind(Mentions::from_expression(output.attribute("value")?));
         Some(behind.iter().filter_map(|address| address.strip_prefix("var.")).map(str::to_owned).collect())
     }
 }

@@ -1,6 +1,6 @@
 //! Translates a Terraform configuration into the Pkl that declares the objects of its state. It does no I/O.
 //!
-//! [`translate`] makes a [`Draft`]. The caller evaluates it, and its failures become [`Lessons`] for the next draft.
+//! [`translate`] makes a [`Draft`]. The caller evaluates it, and its failures become [`Corrections`] for the next draft.
 //! An expression without a translation gets a [`Warning`], and takes its value from the state. A state has no inputs
 //! of modules and no settings of providers, so for those the draft has [questions](Draft::questions) that Terraform
 //! answers.
@@ -56,7 +56,7 @@ mod warnings;
 
 pub use checkout::{stack_variable, workspace_variable};
 pub use declarations::{configuration_name, provider_of, providers_of_call};
-pub use draft::{ConsoleAnswer, Draft, Lessons, Part};
+pub use draft::{ConsoleAnswer, Corrections, Draft, Part};
 pub use layout::MAIN;
 pub use literals::{public_words, words_among};
 pub use remote_states::{is_remote_state, remote_values};
@@ -141,6 +141,6 @@ pub struct Module {
 ///
 /// # Errors
 /// The reasons why no forma can be written, such as objects that the configuration does not declare.
-pub fn translate(source: &Source<'_>, lessons: &Lessons) -> Result<Draft, Vec<String>> {
-    data_sources::translate(source, lessons)
+pub fn translate(source: &Source<'_>, corrections: &Corrections) -> Result<Draft, Vec<String>> {
+    data_sources::translate(source, corrections)
 }

@@ -37,7 +37,7 @@ impl Visit for Mentions {
 }
 
 impl Mentions {
-    pub(crate) fn of(expression: &Expression) -> Self {
+    pub(crate) fn from_expression(expression: &Expression) -> Self {
         let mut mentions = Self::default();
         mentions.visit_expr(expression);
         mentions

@@ -67,7 +67,7 @@ impl Translator<'_> {
             self.loop_generator(&over, repeat)
         });
         let reads = if translated.is_ok() { reads } else { Reads::default() };
-        let dependencies = self.dependencies(Mentions::of(expression));
+        let dependencies = self.dependencies(Mentions::from_expression(expression));
         self.waits.extend(dependencies);
         let subject = format!("`{argument}` of `{address}`");
         // Without a translation, a module call asks Terraform for the value, and a resource uses the state's keys.
@@ -77,10 +77,10 @@ impl Translator<'_> {
                 let answered =
                     self.answer(expression, &gap).and_then(|over| self.loop_generator(&over, repeat));
                 let generator = answered.unwrap_or_else(|gap| {
-                    let stand_in = self.refuse(expression.span(), &subject, &gap);
+                    let placeholder = self.refuse(expression.span(), &subject, &gap);
                     Generator::of_keys(
                         &self.loop_variable("key"),
-                        stand_in,
+                        placeholder,
                         if is_count { Ty::Number } else { Ty::Text },
                     )
                 });
@@ -89,7 +89,7 @@ impl Translator<'_> {
             Err(gap) => {
                 self.freeze(Frozen {
                     span: expression.span(),
-                    mentions: Mentions::of(expression),
+                    mentions: Mentions::from_expression(expression),
                     outcome: format!("{subject} has the state's keys"),
                     gap: &gap,
                 });
@@ -186,7 +186,7 @@ impl Translator<'_> {
                 .filter(|on| read.contains(on) || !reached.contains(self.declarations[*on].symbol.as_str())),
         );
         let declared = self.declarations[position].declared.attribute("depends_on");
-        let mentions = declared.map(Mentions::of).unwrap_or_default();
+        let mentions = declared.map(Mentions::from_expression).unwrap_or_default();
         let is_absent = |address: &&String| {
             !address.starts_with("data.")
                 && self.blocks.get(*address).is_some_and(|(_, position)| position.is_none())
@@ -247,7 +247,7 @@ impl Translator<'_> {
             {
                 self.freeze(Frozen {
                     span: part.span(),
-                    mentions: Mentions::of(expression),
+                    mentions: Mentions::from_expression(expression),
                     outcome: format!("`{key}` has a fixed value"),
                     gap: &Gap::because(Cause::Lifecycle, "it is calculated"),
                 });

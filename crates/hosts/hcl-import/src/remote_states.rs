@@ -48,7 +48,7 @@ pub fn remote_values(configuration: &Configuration, state: &StateFile) -> BTreeM
 pub(crate) struct VariableNames(BTreeSet<String>);
 
 impl VariableNames {
-    pub(crate) fn of(configuration: &Configuration) -> Self {
+    pub(crate) fn from_configuration(configuration: &Configuration) -> Self {
         Self(configuration.of_kind("variable").filter_map(|declared| declared.label(0)).map(folded).collect())
     }
 
@@ -86,7 +86,7 @@ pub(crate) fn added_variable(name: String, description: String) -> Variable {
 
 /// The name of the variable for each output, by the address of its instance and its own name.
 fn variable_names(configuration: &Configuration, state: &StateFile) -> BTreeMap<(String, String), String> {
-    let mut taken = VariableNames::of(configuration);
+    let mut taken = VariableNames::from_configuration(configuration);
     let mut names = BTreeMap::new();
     for instance in state.data.iter().filter(|instance| is_remote_state(&instance.provider_type)) {
         let label = instance.address.splitn(3, '.').last().unwrap_or_default();

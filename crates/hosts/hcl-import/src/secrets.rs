@@ -139,7 +139,7 @@ impl SensitiveArguments {
     /// Records the values that a sensitive argument may have, and the variable if its expression is just a variable.
     fn add(&mut self, expression: &Expression, literals: &Literals<'_>) {
         self.values.extend(literals.possible(expression));
-        self.mentions.1.extend(Mentions::of(expression).1);
+        self.mentions.1.extend(Mentions::from_expression(expression).1);
         self.variables.extend(variable_of(expression).map(str::to_owned));
     }
 
@@ -238,7 +238,7 @@ impl<'a> Translator<'a> {
                 if of_objects.mentions.1.len() > before
                     && let Some(over) = declared.attribute("for_each")
                 {
-                    of_objects.mentions.1.extend(Mentions::of(over).1);
+                    of_objects.mentions.1.extend(Mentions::from_expression(over).1);
                 }
                 continue;
             };
@@ -295,7 +295,7 @@ impl<'a> Translator<'a> {
         let is_kept = |variable: &&Variable| {
             let is_declared = !self.withheld.implicit_secret_variables.contains(&variable.name);
             let value = self.source.variables.get(&variable.name);
-            !self.lessons.frozen_secrets.contains(&variable.name)
+            !self.corrections.frozen_secrets.contains(&variable.name)
                 && value.is_some_and(|value| is_declared || variable.is_required && value.is_string())
         };
         let used = self.secret_variables(mentions);

@@ -62,7 +62,7 @@ impl Root<'_> {
             stacks: &self.stacks.iter().map(stack).collect(),
             taken_files: &self.taken_files.iter().map(|name| (*name).to_owned()).collect(),
         };
-        translate(&source, &Lessons::default()).expect("a draft")
+        translate(&source, &Corrections::default()).expect("a draft")
     }
 }
 
@@ -177,11 +177,11 @@ fn an_unused_output_is_not_written_and_a_stack_with_common_values_is_in_doubt() 
 }
 
 #[test]
-fn an_output_that_differs_from_the_states_is_a_lesson() {
+fn an_output_that_differs_from_the_states_is_a_correction() {
     let mut draft = with_box("resource \"x_box\" \"a\" {}\n");
     draft.outputs.insert("zones".to_owned(), json!(["a", "b"]));
     let differs = |value: Json| {
-        draft.learn_from_outputs(&[("zones".to_owned(), value)].into(), &mut Lessons::default())
+        draft.learn_from_outputs(&[("zones".to_owned(), value)].into(), &mut Corrections::default())
     };
     assert_eq!([json!(["a", null]), json!(["b", "a"]), json!(["a"])].map(differs), [false, true, true]);
 }

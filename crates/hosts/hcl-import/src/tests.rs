@@ -31,7 +31,7 @@ fn settings() -> Block {
 }
 
 /// Translates a configuration whose state has these `x_box` resources, each with its instances.
-fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String>> {
+fn draft(hcl: &str, boxes: &Json, corrections: &Corrections) -> Result<Draft, Vec<String>> {
     let parse =
         |text: &str| Configuration::parse(&[("main.tf".to_owned(), text.to_owned())].into()).expect("HCL");
     let resource = |(name, instances): (&String, &Json)| json!({"mode": "managed", "type": "x_box", "name": name, "provider": "provider.x", "instances": instances});
@@ -70,11 +70,11 @@ fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String
         stacks: &BTreeMap::new(),
         taken_files: &BTreeSet::new(),
     };
-    translate(&source, lessons)
+    translate(&source, corrections)
 }
 
 fn first(hcl: &str, boxes: &Json) -> Draft {
-    draft(hcl, boxes, &Lessons::default()).expect("a draft")
+    draft(hcl, boxes, &Corrections::default()).expect("a draft")
 }
 
 #[track_caller]
@@ -133,15 +133,15 @@ fn a_value_or_a_loop_that_differs_from_the_state_is_replaced() {
     let hcl = "locals { n = 3 }\nresource \"x_box\" \"a\" {\n  count = local.n\n  name = \"new-${count.index}\"\n}\n";
     let instance = |at: u8| json!({"index_key": at, "attributes": {"name": format!("old-{at}")}});
     let boxes = json!({"a": [instance(0), instance(1)]});
-    let mut lessons = Lessons::default();
+    let mut corrections = Corrections::default();
     for count in [3, 2] {
         let evaluated = (0..count).map(|at| (format!("x_box.a[{at}]"), json!({"name": format!("new-{at}")})));
-        let draft = draft(hcl, &boxes, &lessons).expect("a draft");
-        assert_eq!(draft.learn_from_values(&evaluated.collect(), &mut lessons), count == 3);
+        let draft = draft(hcl, &boxes, &corrections).expect("a draft");
+        assert_eq!(draft.learn_from_values(&evaluated.collect(), &mut corrections), count == 3);
     }
-    assert!(lessons.learn_from_plan(|label, key| label == "x_box.a[1]" && key == "name"));
+    assert!(corrections.learn_from_plan(|label, key| label == "x_box.a[1]" && key == "name"));
     assert_has(
-        &draft(hcl, &boxes, &lessons).expect("a draft"),
+        &draft(hcl, &boxes, &corrections).expect("a draft"),
         &["for (index in List(0, 1))", "// name = \"new-", "when (index == 1) {\nname = \"old-1\""],
     );
 }
@@ -152,8 +152,9 @@ fn an_input_without_a_translation_is_asked_for_and_then_refused() {
     let question = first(hcl, &json!({})).questions.pop_first().expect("a question");
     assert!(question.contains("sha512(3)") && !question.contains('['), "{question}");
     let answered = |answer| {
-        let lessons = Lessons { answers: [(question.clone(), answer)].into(), ..Lessons::default() };
-        draft(hcl, &json!({}), &lessons).expect("a draft")
+        let corrections =
+            Corrections { answers: [(question.clone(), answer)].into(), ..Corrections::default() };
+        draft(hcl, &json!({}), &corrections).expect("a draft")
     };
     assert_has(&answered(ConsoleAnswer::Value(json!(8))), &["size = new Listing { 1; 8 }"]);
     let refused = answered(ConsoleAnswer::Secret);
@@ -185,7 +186,7 @@ fn a_modules_output_is_secret_in_an_argument_that_the_state_marks_as_sensitive()
 fn an_object_that_the_configuration_lacks_stops_the_import() {
     let boxes = json!({"a": [{"index_key": 0, "attributes": {}}], "b": [{"attributes": {}}]});
     let problems =
-        draft("resource \"x_box\" \"a\" {}\n", &boxes, &Lessons::default()).err().expect("an error");
+        draft("resource \"x_box\" \"a\" {}\n", &boxes, &Corrections::default()).err().expect("an error");
     assert_eq!(
         problems,
         ["x_box.a[0]", "x_box.b"]
@@ -309,8 +310,9 @@ fn a_loop_over_a_resource_waits_for_it() {
 #[test]
 fn a_move_that_is_not_applied_stops_the_import() {
     let hcl = "resource \"x_box\" \"a\" { for_each = { new = 1 } }\nmoved {\n  from = x_box.a[\"old\"]\n  to = x_box.a[\"new\"]\n}\n";
-    let with =
-        |key: &str| draft(hcl, &json!({"a": [{"index_key": key, "attributes": {}}]}), &Lessons::default());
+    let with = |key: &str| {
+        draft(hcl, &json!({"a": [{"index_key": key, "attributes": {}}]}), &Corrections::default())
+    };
     assert_eq!(
         with("old").err().expect("an error"),
         [r#"main.tf:2: this `moved` block has not been applied to `x_box.a["old"]`"#]
@@ -322,12 +324,12 @@ fn a_move_that_is_not_applied_stops_the_import() {
 fn a_value_that_the_provider_stores_in_its_own_form_keeps_its_translation() {
     let hcl = "variable \"tag\" { default = \"A\" }\nresource \"x_box\" \"a\" { name = var.tag }\n";
     let boxes = json!({"a": [{"attributes": {"name": "a"}}]});
-    let mut lessons = Lessons::default();
+    let mut corrections = Corrections::default();
     first(hcl, &boxes)
-        .learn_from_values(&[("x_box.a".to_owned(), json!({"name": "A"}))].into(), &mut lessons);
-    assert!(lessons.has_doubts());
-    assert!(!lessons.learn_from_plan(|_, key| key == "script"));
-    assert_has(&draft(hcl, &boxes, &lessons).expect("a draft"), &["\nname = properties.tag"]);
+        .learn_from_values(&[("x_box.a".to_owned(), json!({"name": "A"}))].into(), &mut corrections);
+    assert!(corrections.has_doubts());
+    assert!(!corrections.learn_from_plan(|_, key| key == "script"));
+    assert_has(&draft(hcl, &boxes, &corrections).expect("a draft"), &["\nname = properties.tag"]);
 }
 
 #[test]
@@ -394,8 +396,8 @@ fn a_secret_variable_reaches_all_of_its_arguments_or_none() {
         }
         resource "x_box" "a" {}"#;
     let boxes = with_password("hunter1");
-    let mut lessons = Lessons::default();
-    assert!(first(hcl, &boxes).learn_from_values(&BTreeMap::new(), &mut lessons));
-    let draft = draft(hcl, &boxes, &lessons).expect("a draft");
+    let mut corrections = Corrections::default();
+    assert!(first(hcl, &boxes).learn_from_values(&BTreeMap::new(), &mut corrections));
+    let draft = draft(hcl, &boxes, &corrections).expect("a draft");
     assert!(!draft.text.contains("properties.pin"), "{}", draft.text);
 }

@@ -9,7 +9,7 @@ use crate::draft::ExpectedInstances;
 use crate::names::{Names, comment, string};
 use crate::secrets::WithheldSecrets;
 use crate::term::{Gap, Term, Translated};
-use crate::{Cause, Lessons, Source, Warning};
+use crate::{Cause, Corrections, Source, Warning};
 use formwork_hcl::hcl::edit::expr::Expression;
 use formwork_hcl::{TopLevelBlock, Variable};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +71,7 @@ pub(crate) struct Loop {
 /// One attempt to translate a configuration.
 pub(crate) struct Translator<'a> {
     pub(crate) source: &'a Source<'a>,
-    pub(crate) lessons: &'a Lessons,
+    pub(crate) corrections: &'a Corrections,
     pub(crate) choices: &'a DataSourceChoices,
     pub(crate) findings: DataSourceFindings,
     pub(crate) variables: Vec<Variable>,
@@ -160,7 +160,7 @@ impl Translator<'_> {
 
     /// Fails if an earlier draft has failed at a site.
     pub(crate) fn check_not_failed_before(&self, site: &str) -> Translated<()> {
-        self.lessons.failed.get(site).map_or(Ok(()), |failure| Err(failure.gap()))
+        self.corrections.failed.get(site).map_or(Ok(()), |failure| Err(failure.gap()))
     }
 
     /// Adds the definition of a symbol, unless it has one.

@@ -23,7 +23,7 @@ pub(crate) struct Archives(Vec<Archive>);
 
 impl Archives {
     /// Reads them. There are none if the code may list files in another way.
-    pub(crate) fn of(root: &Path, modules: &[(PathBuf, Configuration)]) -> Self {
+    pub(crate) fn from_modules(root: &Path, modules: &[(PathBuf, Configuration)]) -> Self {
         let mut archives = Vec::new();
         for (module, configuration) in modules {
             for declared in &configuration.blocks {

@@ -130,8 +130,11 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     }
     left_out.extend(chosen.outside_links);
     chosen.withheld.retain(|path| !chosen.files.iter().any(|file| file.starts_with(path)));
-    let archives =
-        if chosen.withheld.is_empty() { Archives::default() } else { Archives::of(&root, &modules) };
+    let archives = if chosen.withheld.is_empty() {
+        Archives::default()
+    } else {
+        Archives::from_modules(&root, &modules)
+    };
     chosen.withheld.retain(|path| !archives.exclude(path));
     let names: Vec<String> = left_out.union(&chosen.withheld).map(|path| relative(&root, path)).collect();
     if !names.is_empty() {

@@ -1,10 +1,10 @@
 //! Strict request bodies: unknown and missing fields are rejected by name.
 
-use crate::bag::{Completeness, check_bag};
 use crate::definition::TypeEntry;
 use crate::fields::{members, refuse_fields};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
+use crate::properties::{Completeness, check_properties};
 use crate::redaction::without_secrets;
 use formwork_core_model::{ErrorCode, Json, ProjectId};
 use serde_json::{Map, json};
@@ -27,7 +27,7 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
     }
     entry.kind().rewrite_body(&mut members)?;
     let body = Json::Object(members);
-    let missing = crate::bag::missing(entry, Node::Plain(&body));
+    let missing = crate::properties::missing(entry, Node::Plain(&body));
     refuse_misshapen(entry, &body, &missing, Completeness::Whole)?;
     Ok(body)
 }
@@ -69,7 +69,7 @@ fn refuse_misshapen(
     let Err(mut refusal) = refuse_fields(&unknown, missing) else { return Ok(()) };
     let mut findings = Findings::default();
     let node = Node::Plain(body);
-    check_bag(entry, node, Completeness::Partial, &mut findings);
+    check_properties(entry, node, Completeness::Partial, &mut findings);
     for name in missing {
         findings.missing(name);
     }

@@ -14,11 +14,11 @@ pub fn policy_document(object: &StoredObject) -> Result<Option<Json>, Unreadable
     if object.type_name != POLICY {
         return Ok(None);
     }
-    let document = Document::of(object)?.properties.get("document").cloned();
+    let document = Document::from_object(object)?.properties.get("document").cloned();
     document.map(Some).ok_or_else(|| UnreadableRecord::at(object, "properties.document"))
 }
 
 /// The properties of an object, its secrets left out; null if it is not one of the platform's.
 pub fn shown_properties(object: &StoredObject) -> Json {
-    Document::of(object).map(|document| document.without_secrets()).unwrap_or_default()
+    Document::from_object(object).map(|document| document.without_secrets()).unwrap_or_default()
 }

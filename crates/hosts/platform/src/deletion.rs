@@ -68,7 +68,7 @@ fn delete_owned(
     if owned.is_empty() {
         return Ok(());
     }
-    let document = Document::of(object)?;
+    let document = Document::from_object(object)?;
     for name in owned {
         let Some(id) = document.system.get(*name).and_then(|id| id.as_str()) else { continue };
         if let Some(owned) = tx.get(id)?.filter(|owned| owned.project == object.project) {
@@ -300,7 +300,7 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
     if registry::catalog().entry(&object.type_name).is_none() {
         return Ok(Vec::new());
     }
-    let document = Document::of(object)?;
+    let document = Document::from_object(object)?;
     let mut holders = Vec::new();
     for entry in registry::catalog().entries() {
         for dependents in entry.definition().dependents {

@@ -46,7 +46,7 @@ impl Document {
     ///
     /// # Errors
     /// It is damaged, or not one of ours.
-    pub(crate) fn of(object: &StoredObject) -> Result<Self, UnreadableRecord> {
+    pub(crate) fn from_object(object: &StoredObject) -> Result<Self, UnreadableRecord> {
         object.decode()
     }
 

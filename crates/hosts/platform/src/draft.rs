@@ -3,11 +3,11 @@
 //! Create and update, from a formation and over REST, all pass through here, so that what one refuses the other
 //! refuses.
 
-use crate::bag::{Completeness, check_bag};
 use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, WriteContext};
 use crate::document::{Document, OpenedDocument, cannot_be_opened, effective};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
+use crate::properties::{Completeness, check_properties};
 use crate::redaction::{redacted, without_secrets};
 use crate::references;
 use crate::signing;
@@ -155,7 +155,7 @@ pub(crate) fn update_without(
     if home.is_none() != entry.is_global() {
         return Err(DomainError::NotFound { id: object.id });
     }
-    let stored = Document::of(&object)?;
+    let stored = Document::from_object(&object)?;
     refuse_masks(&stored, given)?;
     // Required properties are checked later, once the stored ones are merged in.
     check_given(entry, given, Completeness::Partial)?;
@@ -197,7 +197,7 @@ fn check_given(entry: &TypeEntry, given: &WriteInput, completeness: Completeness
     let properties = given.properties.expose();
     let node = Node::Plain(properties);
     let mut findings = Findings::default();
-    check_bag(entry, node, completeness, &mut findings);
+    check_properties(entry, node, completeness, &mut findings);
     if completeness == Completeness::Whole && findings.has_errors() {
         entry.kind().check(node, &mut findings);
     }
@@ -271,7 +271,7 @@ fn without_old_label(
     if names(given, LABEL) || after.get(LABEL).is_none() {
         return properties;
     }
-    let at = |bag: &Json, name: &str| bag.get(name).cloned().unwrap_or_default();
+    let at = |properties: &Json, name: &str| properties.get(name).cloned().unwrap_or_default();
     let mut others = entry.stored_schema().properties.keys().filter(|name| ***name != *LABEL);
     let changes = others.any(|name| !same(&at(before, name), &at(after, name)));
     if !changes {
@@ -431,7 +431,7 @@ impl<'a> Draft<'a> {
             self.check_immutable(before, &mut findings);
         }
         // Whatever is required must be there once the nulls are gone, after an update too.
-        for name in crate::bag::missing(self.entry, Node::Plain(self.properties.expose())) {
+        for name in crate::properties::missing(self.entry, Node::Plain(self.properties.expose())) {
             findings.missing(name);
         }
         self.entry.kind().check(Node::Plain(self.properties.expose()), &mut findings);

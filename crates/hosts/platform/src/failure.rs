@@ -21,7 +21,7 @@ pub(crate) enum JobFailure {
 
 impl JobFailure {
     /// Classifies a failure. `entry` is the type whose wording the messages use, if it is known.
-    pub(crate) fn of(failure: DomainFailure, entry: Option<&TypeEntry>) -> Self {
+    pub(crate) fn from_failure(failure: DomainFailure, entry: Option<&TypeEntry>) -> Self {
         match failure {
             DomainFailure::Job(error) => Self::of_job(error, entry),
             DomainFailure::Fenced { .. } => Self::Fenced,

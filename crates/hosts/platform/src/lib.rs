@@ -29,10 +29,9 @@
 //! The terms that many crates share, such as row and slot, are defined in `formwork_core_model`.
 
 mod automation;
-mod bag;
 mod body;
+mod call_hooks;
 mod caller;
-mod companion;
 mod credentials;
 mod cron;
 mod definition;
@@ -40,6 +39,7 @@ mod deletion;
 mod deletion_rules;
 mod document;
 mod draft;
+mod dry_run;
 mod failure;
 mod fields;
 mod findings;
@@ -61,12 +61,12 @@ mod platform;
 mod plugin;
 mod policy_document;
 mod project;
+mod properties;
 pub mod pruning;
 pub mod records;
 mod redaction;
 mod references;
 mod registry;
-mod rehearsal;
 mod rest;
 mod retention;
 mod rewrite;
@@ -78,16 +78,16 @@ mod versions;
 mod view;
 pub mod work;
 
+pub use call_hooks::CallHooks;
 pub use caller::{Caller, CallerKind};
-pub use companion::Companion;
 pub use credentials::{policy_document, shown_properties};
 pub use definition::PlatformCatalog;
 pub use deletion_rules::PlatformDeletionRules;
+pub use dry_run::{DryRun, DryRunError, DryRunObject, DryRunWrite, Objection, Referrer};
 pub use platform::Platform;
 pub use project::{ProjectChange, ProjectSettings, TraceContentMode};
 pub use records::append_message;
 pub use registry::builtin_actions;
-pub use rehearsal::{Objection, Referrer, Rehearsal, RehearsalError, RehearsedObject, RehearsedWrite};
 pub use rest::{
     FileBytes, MOST_FILE_BYTES, Made, MaySee, PlatformError, RestList, TypeSchemas, openapi_schemas,
     page_where, rest_routes, rest_schema,

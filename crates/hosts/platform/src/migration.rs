@@ -43,7 +43,7 @@ const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.en
 /// The change that an object of an earlier release needs, if any. A damaged object is left as it is.
 pub fn convert(object: &StoredObject, key: &InstanceKey, now: Timestamp) -> Option<ObjectChange> {
     let entry = registry::catalog().entry(&object.type_name)?;
-    let mut document = Document::of(object).ok()?;
+    let mut document = Document::from_object(object).ok()?;
     let original = document.clone();
     match object.type_name.as_str() {
         "approval" => expire_without_destination(&mut document, now),

@@ -17,7 +17,7 @@ pub(crate) enum Node<'a> {
 
 impl<'a> Node<'a> {
     /// The view of a declared value.
-    pub(crate) fn of(expression: &'a Expr) -> Self {
+    pub(crate) fn from_expression(expression: &'a Expr) -> Self {
         let mut tree = expression;
         loop {
             match tree {
@@ -52,7 +52,7 @@ impl<'a> Node<'a> {
     pub(crate) fn raw_member(self, key: &str) -> Option<Self> {
         match self {
             Self::Plain(value) => value.as_object()?.get(key).map(Self::Plain),
-            Self::Tree(Expr::Object(members)) => members.get(key).map(Self::of),
+            Self::Tree(Expr::Object(members)) => members.get(key).map(Self::from_expression),
             Self::Tree(_) => None,
         }
     }
@@ -72,7 +72,7 @@ impl<'a> Node<'a> {
                 members.iter().map(|(key, member)| (key.as_str(), Self::Plain(member))).collect()
             }
             Self::Tree(Expr::Object(members)) => {
-                members.iter().map(|(key, member)| (&**key, Self::of(member))).collect()
+                members.iter().map(|(key, member)| (&**key, Self::from_expression(member))).collect()
             }
             _ => Vec::new(),
         }
@@ -82,7 +82,7 @@ impl<'a> Node<'a> {
     pub(crate) fn items(self) -> Vec<Self> {
         match self {
             Self::Plain(Json::Array(items)) => items.iter().map(Self::Plain).collect(),
-            Self::Tree(Expr::Array(items)) => items.iter().map(Self::of).collect(),
+            Self::Tree(Expr::Array(items)) => items.iter().map(Self::from_expression).collect(),
             _ => Vec::new(),
         }
     }

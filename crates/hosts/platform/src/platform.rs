@@ -1,10 +1,10 @@
 //! The platform over a store, and the questions about its types that need no store.
 
-use crate::bag::{self, Completeness, check_bag};
-use crate::companion::Companion;
+use crate::call_hooks::CallHooks;
 use crate::definition::{PlatformCatalog, TypeEntry};
 use crate::findings::Findings;
 use crate::node::Node;
+use crate::properties::{self, Completeness, check_properties};
 use crate::registry;
 use crate::types::api_key::{self, ApiKeyRecord};
 use formwork_core_model::{Diagnostics, InstanceKey, Json, TypeName};
@@ -16,19 +16,19 @@ use std::sync::Arc;
 pub struct Platform {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) key: InstanceKey,
-    pub(crate) companion: Option<Arc<dyn Companion>>,
+    pub(crate) call_hooks: Option<Arc<dyn CallHooks>>,
 }
 
 impl Platform {
     /// The platform over this store; secrets are sealed and compared under this key.
     pub fn new(store: Arc<dyn Store>, key: InstanceKey) -> Arc<Self> {
-        Arc::new(Self { store, key, companion: None })
+        Arc::new(Self { store, key, call_hooks: None })
     }
 
-    /// The same platform for one REST call, whose transaction also runs the hooks of `companion`.
+    /// The same platform for one REST call, whose transaction also runs the hooks of `call_hooks`.
     #[must_use]
-    pub fn accompanied(&self, companion: Arc<dyn Companion>) -> Self {
-        Self { store: self.store.clone(), key: self.key.clone(), companion: Some(companion) }
+    pub fn with_hooks(&self, call_hooks: Arc<dyn CallHooks>) -> Self {
+        Self { store: self.store.clone(), key: self.key.clone(), call_hooks: Some(call_hooks) }
     }
 
     /// The platform's types. It needs no store.
@@ -79,8 +79,8 @@ impl Platform {
         let Some(entry) = registry::catalog().entry(type_name.as_str()) else { return found };
         let mut findings = Findings::default();
         let node = Node::Plain(properties);
-        check_bag(entry, node, Completeness::Partial, &mut findings);
-        for name in bag::missing(entry, node).into_iter().filter(|name| !optional.contains(name)) {
+        check_properties(entry, node, Completeness::Partial, &mut findings);
+        for name in properties::missing(entry, node).into_iter().filter(|name| !optional.contains(name)) {
             findings.missing(name);
         }
         entry.kind().check(node, &mut findings);

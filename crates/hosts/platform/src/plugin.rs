@@ -2,7 +2,6 @@
 //! fence rejects a caller that has lost its stack's lease, and the idempotency token makes a repeated call return
 //! the first one's outcome.
 
-use crate::bag::Completeness;
 use crate::definition::TypeEntry;
 use crate::deletion::{self, blocked};
 use crate::draft::{self, WriteInput};
@@ -10,6 +9,7 @@ use crate::failure::JobFailure;
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
+use crate::properties::Completeness;
 use crate::registry;
 use crate::view::View;
 use async_trait::async_trait;
@@ -69,7 +69,7 @@ impl ResourcePlugin for Platform {
             let home = job_entry.home(&project);
             // Secrets that are returned once, in `made.revealed`, are dropped: only REST returns them.
             let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, home, &given)?;
-            Ok(json!(View::of(&job_entry, &key, &made.object)?))
+            Ok(json!(View::from_object(&job_entry, &key, &made.object)?))
         });
         self.call(context, operation, &entry, job).await
     }
@@ -82,7 +82,7 @@ impl ResourcePlugin for Platform {
         let entry = Self::declarable(&resource_type);
         let ours = entry.zip(found).filter(|(entry, object)| entry.owns(object, &context.project));
         let Some((entry, object)) = ours else { return Ok(ReadResult::absent(resource_type, native_id)) };
-        match View::of(&entry, &self.key, &object) {
+        match View::from_object(&entry, &self.key, &object) {
             Ok(view) => Ok(ReadResult {
                 secret_digests: view.digests,
                 ..ReadResult::present(resource_type, native_id, view.properties)
@@ -124,7 +124,7 @@ impl ResourcePlugin for Platform {
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
             let object =
                 draft::update_without(tx, registry::catalog(), &job_entry, &key, object, &given, &removed)?;
-            Ok(json!(View::of(&job_entry, &key, &object)?))
+            Ok(json!(View::from_object(&job_entry, &key, &object)?))
         });
         self.call(context, operation, &entry, job).await
     }
@@ -204,7 +204,7 @@ impl ResourcePlugin for Platform {
             Ok(json!(blockers))
         });
         let answer = self.store.domain(None, None, job).await;
-        let answer = answer.map_err(|failure| unexpected(JobFailure::of(failure, None)))?;
+        let answer = answer.map_err(|failure| unexpected(JobFailure::from_failure(failure, None)))?;
         Vec::deserialize(answer).map_err(|error| nonsense(&error))
     }
 }
@@ -239,7 +239,7 @@ impl Platform {
     ) -> Result<Json, JobFailure> {
         let fence = context.stack.clone().zip(context.fence);
         let answer = self.store.domain(fence, context.token, job).await;
-        answer.map_err(|failure| JobFailure::of(failure, Some(entry)))
+        answer.map_err(|failure| JobFailure::from_failure(failure, Some(entry)))
     }
 }
 

@@ -67,7 +67,7 @@ impl ProjectSettings {
     ///
     /// # Errors
     /// A project that can't be read.
-    pub fn of(project: &StoredObject) -> Result<Self, UnreadableRecord> {
+    pub fn from_project(project: &StoredObject) -> Result<Self, UnreadableRecord> {
         project.decode()
     }
 
@@ -77,7 +77,7 @@ impl ProjectSettings {
     /// A fault of the store.
     pub(crate) fn within(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Self, DomainError> {
         let found = tx.get(project.as_str())?.filter(|object| object.type_name == TYPE);
-        Ok(found.as_ref().map(Self::of).transpose()?.unwrap_or_default())
+        Ok(found.as_ref().map(Self::from_project).transpose()?.unwrap_or_default())
     }
 
     /// The index entries from the project to its default route and guardrails, which block their deletion.
@@ -142,7 +142,7 @@ impl ProjectChange {
     pub fn apply(&self, tx: &mut dyn DomainTx, project: &ProjectId) -> Result<StoredObject, DomainError> {
         let found = tx.get(project.as_str())?.filter(|object| object.type_name == TYPE);
         let object = found.ok_or_else(|| DomainError::NotFound { id: project.to_string() })?;
-        let before = ProjectSettings::of(&object)?;
+        let before = ProjectSettings::from_project(&object)?;
         let mut doc = object.doc.as_object().cloned().unwrap_or_default();
         for (name, value) in &self.members {
             if value.is_null() {
@@ -311,8 +311,8 @@ mod tests {
             created_at: formwork_core_model::Timestamp(0),
             updated_at: formwork_core_model::Timestamp(0),
         };
-        let settings = ProjectSettings::of(&object(json!({ "name": "n" }))).expect("readable");
+        let settings = ProjectSettings::from_project(&object(json!({ "name": "n" }))).expect("readable");
         assert_eq!(settings, ProjectSettings::default());
-        assert!(ProjectSettings::of(&object(json!({ "trace_content_mode": "perhaps" }))).is_err());
+        assert!(ProjectSettings::from_project(&object(json!({ "trace_content_mode": "perhaps" }))).is_err());
     }
 }

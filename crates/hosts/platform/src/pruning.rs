@@ -64,7 +64,7 @@ fn guarded_by_usage(tx: &mut dyn DomainTx) -> Result<BTreeSet<ProjectId>, Domain
     let mut projects = BTreeSet::new();
     for guardrail in tx.list(&ListQuery::of_type("guardrail"))?.items {
         // Pruning has no key, so an encrypted expression may read anything. So may one that is damaged.
-        let reads_no_usage = Document::of(&guardrail).is_ok_and(|document| {
+        let reads_no_usage = Document::from_object(&guardrail).is_ok_and(|document| {
             document.sealed.is_empty() && !document.properties.to_string().contains(USAGE_VARIABLES)
         });
         if !reads_no_usage {
@@ -80,6 +80,6 @@ fn may_be_of_open_run(tx: &mut dyn DomainTx, event: &StoredObject) -> Result<boo
     let Ok(event) = event.decode::<UsageEvent>() else { return Ok(true) };
     let Some(id) = event.orchestration_run_id else { return Ok(false) };
     let Some(run) = tx.get(&id)? else { return Ok(false) };
-    let Ok(run) = Document::of(&run) else { return Ok(true) };
+    let Ok(run) = Document::from_object(&run) else { return Ok(true) };
     Ok(run.system.get("completed_at").is_none_or(serde_json::Value::is_null))
 }

@@ -1,10 +1,10 @@
 //! Reading and writing the platform's objects inside a transaction of the agent runtime. The caller has checked
 //! permissions; the rules of each type are applied here.
 
-use crate::bag::Completeness;
 use crate::deletion;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
+use crate::properties::Completeness;
 use crate::registry;
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
@@ -30,7 +30,7 @@ pub fn shown(object: &StoredObject) -> Result<Json, DomainError> {
 
 /// The properties, with their secrets decrypted.
 pub fn opened(key: &InstanceKey, object: &StoredObject) -> Result<Secret<Json>, DomainError> {
-    Ok(Document::of(object)?.open_whole(key, &object.id)?.properties)
+    Ok(Document::from_object(object)?.open_whole(key, &object.id)?.properties)
 }
 
 /// The signing secret of a webhook or trigger, if it has one that this key decrypts.

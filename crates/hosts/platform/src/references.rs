@@ -35,7 +35,7 @@ pub(crate) enum RefKind {
 
 impl RefKind {
     /// The kind for a type that a schema names.
-    pub(crate) fn of(type_name: &str) -> Option<Self> {
+    pub(crate) fn from_type(type_name: &str) -> Option<Self> {
         [
             Self::Secret,
             Self::AiProvider,

@@ -27,7 +27,7 @@ impl Platform {
             let query = ListQuery::of_type(project::TYPE).page(PROJECTS, offset);
             let page = self.store.reader().objects(&query).await?;
             for object in &page.items {
-                let settings = match ProjectSettings::of(object) {
+                let settings = match ProjectSettings::from_project(object) {
                     Ok(settings) => settings,
                     // The other projects' content still expires.
                     Err(error) => {
@@ -66,7 +66,7 @@ impl Platform {
                     )?))
                 });
                 let answer = self.store.domain(None, None, job).await;
-                let answer = answer.map_err(|failure| JobFailure::of(failure, None))?;
+                let answer = answer.map_err(|failure| JobFailure::from_failure(failure, None))?;
                 let count = answer.as_u64().and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
                 purged += count;
                 // A batch that is not full was the last.

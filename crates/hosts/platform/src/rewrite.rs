@@ -16,7 +16,7 @@ pub(crate) fn rewrite(
     object: &StoredObject,
     change: impl FnOnce(&mut Document),
 ) -> Result<StoredObject, DomainError> {
-    let mut document = Document::of(object)?;
+    let mut document = Document::from_object(object)?;
     change(&mut document);
     write_document(tx, catalog, key, object, &document)
 }

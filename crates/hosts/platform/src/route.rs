@@ -140,33 +140,37 @@ pub struct ActionField {
 impl RestAction {
     /// A `GET` action.
     pub(crate) const fn get(path: &'static str, operation: &'static str) -> Self {
-        Self::of(ActionMethod::Get, path, operation)
+        Self::from_operation(ActionMethod::Get, path, operation)
     }
 
     /// A `GET` action that returns a credential, and is audited.
     pub(crate) const fn reveal(path: &'static str, operation: &'static str) -> Self {
-        Self::of(ActionMethod::Reveal, path, operation)
+        Self::from_operation(ActionMethod::Reveal, path, operation)
     }
 
     /// A `POST` action.
     pub(crate) const fn post(path: &'static str, operation: &'static str) -> Self {
-        Self::of(ActionMethod::Post, path, operation)
+        Self::from_operation(ActionMethod::Post, path, operation)
     }
 
     /// A `DELETE` action.
     pub(crate) const fn delete(path: &'static str, operation: &'static str) -> Self {
-        Self::of(ActionMethod::Delete, path, operation)
+        Self::from_operation(ActionMethod::Delete, path, operation)
     }
 
     /// A `GET` action that returns a page of the objects which refer to the item.
     pub(crate) const fn list(path: &'static str, operation: &'static str, listed: RelatedList) -> Self {
-        let mut action = Self::of(ActionMethod::Get, path, operation);
+        let mut action = Self::from_operation(ActionMethod::Get, path, operation);
         action.lists = Some(listed);
         action
     }
 
     /// An action without a body, which responds with 200.
-    pub(crate) const fn of(method: ActionMethod, path: &'static str, operation: &'static str) -> Self {
+    pub(crate) const fn from_operation(
+        method: ActionMethod,
+        path: &'static str,
+        operation: &'static str,
+    ) -> Self {
         let takes = ActionBody::Nothing;
         Self { method, path, operation, takes, status: 200, lists: None, reads: false }
     }

@@ -27,7 +27,7 @@ fn generate() -> Secret<String> {
 
 /// `GET …/secret`: the secret of an object.
 pub(crate) fn read(act: &Act<'_>) -> Result<Json, DomainError> {
-    let document = Document::of(&act.object)?;
+    let document = Document::from_object(&act.object)?;
     let Some(sealed) = document.system.get(SEALED) else { return Err(none(act).into()) };
     let secret = Document::open_text(act.key, &act.object.id, SEALED, sealed);
     let secret = secret.ok_or_else(|| shut(act))?;
@@ -36,7 +36,7 @@ pub(crate) fn read(act: &Act<'_>) -> Result<Json, DomainError> {
 
 /// `POST …/rotate-secret`: the object with a new secret; the old one is gone at once.
 pub(crate) fn rotate(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    if !Document::of(&act.object)?.system.contains_key(SEALED) {
+    if !Document::from_object(&act.object)?.system.contains_key(SEALED) {
         return Err(none(act).into());
     }
     let secret = generate();

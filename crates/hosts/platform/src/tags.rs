@@ -1,12 +1,12 @@
 //! The tags of an object: what they may be, and the routes of their own on which they are read,
 //! replaced or merged, by the same rules as a change of the object.
 
-use crate::bag::Completeness;
 use crate::definition::Act;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
+use crate::properties::Completeness;
 use crate::route::{ActionBody, ActionMethod, RestAction};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_secret::Secret;
@@ -75,8 +75,8 @@ pub(crate) fn check(properties: Node<'_>, findings: &mut Findings) {
 pub(crate) const fn actions([show, replace, merge]: [&'static str; 3]) -> [RestAction; 3] {
     [
         RestAction::get(TAGS, show),
-        RestAction::of(ActionMethod::Put, TAGS, replace).taking(ActionBody::Texts),
-        RestAction::of(ActionMethod::Patch, TAGS, merge).taking(ActionBody::Texts),
+        RestAction::from_operation(ActionMethod::Put, TAGS, replace).taking(ActionBody::Texts),
+        RestAction::from_operation(ActionMethod::Patch, TAGS, merge).taking(ActionBody::Texts),
     ]
 }
 
@@ -85,7 +85,7 @@ pub(crate) const fn actions([show, replace, merge]: [&'static str; 3]) -> [RestA
 /// # Errors
 /// Those of an update of the object.
 pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    let stored = of(&Document::of(&act.object)?);
+    let stored = masked_tags(&Document::from_object(&act.object)?);
     if act.body.keys().any(|name| !is_name(name)) {
         return Err(Refusal::new(ErrorCode::ValidationFailed, name_rule()).into());
     }
@@ -108,11 +108,11 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         actor: act.actor.clone(),
     };
     let object = draft::update(tx, act.catalog, act.entry, act.key, act.object.clone(), &given)?;
-    Ok(Json::Object(of(&Document::of(&object)?)))
+    Ok(Json::Object(masked_tags(&Document::from_object(&object)?)))
 }
 
 /// An object's tags, with secret values masked.
-fn of(document: &Document) -> Map<String, Json> {
+fn masked_tags(document: &Document) -> Map<String, Json> {
     document.masked().get(TAGS).and_then(Json::as_object).cloned().unwrap_or_default()
 }
 

@@ -27,12 +27,12 @@ impl View {
     ///
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE` if a sealed value cannot be opened with this key.
-    pub(crate) fn of(
+    pub(crate) fn from_object(
         entry: &TypeEntry,
         key: &InstanceKey,
         object: &StoredObject,
     ) -> Result<Self, DomainError> {
-        let document = Document::of(object)?;
+        let document = Document::from_object(object)?;
         let digests = document.digests(key, &object.id).ok_or_else(|| {
             let message = format!("A secret of '{}' cannot be opened with this instance's key", object.id);
             Refusal::new(ErrorCode::SecretNotDecryptable, message)
@@ -56,7 +56,7 @@ impl View {
 
 /// An object as REST shows it: id, project, declared properties, what its type adds, and times.
 pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result<Json, DomainError> {
-    let document = Document::of(object)?;
+    let document = Document::from_object(object)?;
     let shown = document.masked();
     let mut members = Map::new();
     members.insert("id".to_owned(), json!(object.id));

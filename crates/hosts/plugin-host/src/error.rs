@@ -209,20 +209,20 @@ pub enum LaunchError {
         reason: String,
     },
     /// It exited before completing the handshake.
-    #[error("its process exited before the handshake ({how}){last_words}")]
+    #[error("its process exited before the handshake ({how}){stderr_tail}")]
     Ended {
         /// Its exit status.
         how: String,
         /// The last lines of its standard error, formatted as a suffix of the message.
-        last_words: String,
+        stderr_tail: String,
     },
     /// It did not complete the handshake in time.
-    #[error("its process did not complete the handshake within {millis} ms{last_words}")]
+    #[error("its process did not complete the handshake within {millis} ms{stderr_tail}")]
     Silent {
         /// The timeout, in milliseconds.
         millis: u64,
         /// The last lines of its standard error, formatted as a suffix of the message.
-        last_words: String,
+        stderr_tail: String,
     },
     /// Its handshake is invalid.
     #[error("its process sent an invalid handshake: {reason}")]

@@ -6,7 +6,7 @@ use formwork_forma::extract::ResourceDescriptor;
 /// Returns the paths that become part of the native id or the label: the identifier, the properties that
 /// refer to the parent, and the target of the label query. Queries that select among elements are omitted,
 /// because their path depends on the value.
-pub(crate) fn of(descriptor: &ResourceDescriptor, label: Option<&str>) -> Vec<Path> {
+pub(crate) fn identifying_paths(descriptor: &ResourceDescriptor, label: Option<&str>) -> Vec<Path> {
     let parents = descriptor.schema.parent_mappings.iter().map(|mapping| mapping.child_property.as_str());
     let queries = std::iter::once(descriptor.schema.identifier.as_str()).chain(parents).chain(label);
     let mut found = Vec::new();
@@ -53,7 +53,7 @@ mod tests {
             "Names": { "Name": "name", "Meta": "meta", "Database": "database" },
         });
         let descriptor = serde_json::from_value(described).expect("the descriptor is sound");
-        of(&descriptor, label).iter().map(ToString::to_string).collect()
+        identifying_paths(&descriptor, label).iter().map(ToString::to_string).collect()
     }
 
     #[test]

@@ -49,7 +49,9 @@ impl Installed {
     /// Whether the options lock archives of this plugin, and its files are from none of them.
     pub(crate) fn differs_from_lock(&self, options: &HostOptions) -> bool {
         let locked = options.locked.get(&self.name).filter(|_| self.built_in.is_none());
-        locked.is_some_and(|archives| !PluginOrigin::of(&self.directory, &self.name).satisfies(archives))
+        locked.is_some_and(|archives| {
+            !PluginOrigin::from_directory(&self.directory, &self.name).satisfies(archives)
+        })
     }
 
     /// A fingerprint of the executable's metadata, which changes when the file is replaced or modified.
@@ -116,7 +118,7 @@ pub(crate) fn find_chosen(options: &HostOptions) -> Vec<Located> {
         {
             return in_version(&options.directories, &highest.name, version).unwrap_or(highest);
         }
-        let Some(version) = options.versions.of(&highest.name) else { return highest };
+        let Some(version) = options.versions.version(&highest.name) else { return highest };
         let mut others = other_versions(&options.directories, &highest).into_iter();
         others.find(|other| other.version == version).unwrap_or(highest)
     };

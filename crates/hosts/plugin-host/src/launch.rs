@@ -2,7 +2,7 @@
 //! started, the protocol versions are compared, and it announces its types.
 
 use crate::error::LaunchError;
-use crate::options::{HostLimits, Overhear};
+use crate::options::{HostLimits, OutputObserver};
 use crate::output::{self, StderrTail, Stream, Writer};
 use crate::process::{Ended, ProcessHandle, Running};
 use crate::redact::LogRedactor;
@@ -73,7 +73,7 @@ pub(crate) struct Launch {
     /// Removes from its output the secrets that were exchanged with it.
     pub(crate) log_redactor: LogRedactor,
     /// An observer of its raw output.
-    pub(crate) overhear: Option<Overhear>,
+    pub(crate) output_observer: Option<OutputObserver>,
 }
 
 /// A client for the single connection to a process.
@@ -91,13 +91,13 @@ impl Launch {
         // The process gets the token in its environment, and proves its identity by returning it in the handshake.
         let token = Secret::new(hex(&random_bytes::<32>()));
         let key = CallKey::generate();
-        let last_words = StderrTail::default();
-        let handle = self.spawn(&socket, &token, &key, place, &last_words)?;
+        let stderr_tail = StderrTail::default();
+        let handle = self.spawn(&socket, &token, &key, place, &stderr_tail)?;
         let millis = u64::try_from(self.limits.start.as_millis()).unwrap_or(u64::MAX);
         // Wait for whichever comes first: the handshake or its timeout, the process's exit, or shutdown.
         let started = tokio::select! {
             greeted = tokio::time::timeout(self.limits.start, self.handshake(&socket, &token, key)) => greeted
-                .unwrap_or_else(|_| Err(HandshakeFailure::Failed(LaunchError::Silent { millis, last_words: last_words.quoted() }))),
+                .unwrap_or_else(|_| Err(HandshakeFailure::Failed(LaunchError::Silent { millis, stderr_tail: stderr_tail.quoted() }))),
             how = handle.ended() => Err(HandshakeFailure::Ended(how)),
             _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
         };
@@ -110,9 +110,9 @@ impl Launch {
         );
         match started {
             Ok((client, announcement, description)) => {
-                Ok(Running::new(client, announcement, description, handle, last_words))
+                Ok(Running::new(client, announcement, description, handle, stderr_tail))
             }
-            Err(failure) => Err(self.failed(failure, &handle, &last_words).await),
+            Err(failure) => Err(self.failed(failure, &handle, &stderr_tail).await),
         }
     }
 
@@ -121,9 +121,10 @@ impl Launch {
         &self,
         failure: HandshakeFailure,
         handle: &ProcessHandle,
-        last_words: &StderrTail,
+        stderr_tail: &StderrTail,
     ) -> LaunchError {
-        let ended = |how: Ended| LaunchError::Ended { how: how.to_string(), last_words: last_words.quoted() };
+        let ended =
+            |how: Ended| LaunchError::Ended { how: how.to_string(), stderr_tail: stderr_tail.quoted() };
         match failure {
             HandshakeFailure::Ended(how) => {
                 // Its last output may not have been read yet.
@@ -162,14 +163,14 @@ impl Launch {
     }
 
     /// Spawns the process and the tasks that log its output. `place` is the socket's directory, which the handle keeps;
-    /// `last_words` collects the end of its standard error.
+    /// `stderr_tail` collects the end of its standard error.
     fn spawn(
         &self,
         socket: &Path,
         token: &Secret<String>,
         key: &CallKey,
         place: TempDir,
-        last_words: &StderrTail,
+        stderr_tail: &StderrTail,
     ) -> Result<ProcessHandle, LaunchError> {
         let mut command = Command::new(&self.program);
         // A built-in or indexed plugin is served by the host's own program.
@@ -200,9 +201,9 @@ impl Launch {
         let mut child = spawned.map_err(failed)?;
         let writer = Writer {
             plugin: self.name.clone(),
-            last: last_words.clone(),
+            last: stderr_tail.clone(),
             log_redactor: self.log_redactor.clone(),
-            overhear: self.overhear.clone(),
+            output_observer: self.output_observer.clone(),
         };
         if let Some(stdout) = child.stdout.take() {
             tokio::spawn(output::log(writer.clone(), Stream::Output, stdout));

@@ -26,7 +26,7 @@ pub fn schema_directory(plugin: &Path) -> PathBuf {
 /// The API versions of the package in a directory.
 pub(crate) fn versions(package: &Path) -> Option<SchemaManifest> {
     let parent = version_folder(package).map_or_else(|| package.to_owned(), |folder| package.join(folder));
-    SchemaManifest::of(folders(&parent).iter().map(String::as_str))
+    SchemaManifest::from_directories(folders(&parent).iter().map(String::as_str))
 }
 
 /// Adapts the selection of one version to a package that has its versions in a folder.

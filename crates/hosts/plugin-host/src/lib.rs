@@ -63,7 +63,7 @@ pub use install::{
 pub use installed::chosen_below_highest;
 pub use layout::schema_directory;
 pub use manifest::{Manifest, PluginKind};
-pub use options::{ChosenVersions, Hearing, HostLimits, HostOptions, Overhear, PluginOptions};
+pub use options::{ChosenVersions, Hearing, HostLimits, HostOptions, OutputObserver, PluginOptions};
 pub use packages::PackageSource;
 pub use plugins::{IndexedVersion, Plugin, Plugins};
 pub use schemas::{InstalledSchema, SchemaDiffError, SchemaPackages, schema_diff};

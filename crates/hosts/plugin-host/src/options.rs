@@ -36,7 +36,7 @@ pub struct HostOptions {
     /// The timeouts and restart delays of their processes.
     pub limits: HostLimits,
     /// An observer of their processes' raw output, for testing plugins.
-    pub overhear: Option<Overhear>,
+    pub output_observer: Option<OutputObserver>,
     /// The source of the packages that their schemas depend on.
     pub packages: PackageSource,
     /// Whether no process may start. A plugin that has never run is then taken to serve the types of its schema.
@@ -63,7 +63,7 @@ impl ChosenVersions {
     }
 
     /// The version that is chosen for a plugin at this moment, if any.
-    pub(crate) fn of(&self, plugin: &str) -> Option<String> {
+    pub(crate) fn version(&self, plugin: &str) -> Option<String> {
         self.0.as_ref().and_then(|choose| choose(plugin))
     }
 }
@@ -88,7 +88,7 @@ impl HostOptions {
             working_directory: None,
             plugins: BTreeMap::new(),
             limits: HostLimits::default(),
-            overhear: None,
+            output_observer: None,
             packages: PackageSource::default(),
             is_inert: false,
             versions: ChosenVersions::default(),
@@ -135,9 +135,9 @@ pub type Hearing = Box<dyn FnMut(&[u8]) + Send>;
 
 /// An observer of the processes' output. It sees the output before secrets are redacted.
 #[derive(Clone)]
-pub struct Overhear(Arc<dyn Fn() -> Hearing + Send + Sync>);
+pub struct OutputObserver(Arc<dyn Fn() -> Hearing + Send + Sync>);
 
-impl Overhear {
+impl OutputObserver {
     /// Creates an observer that calls `hearing` once for each stream, to get that stream's callback.
     pub fn new(hearing: impl Fn() -> Hearing + Send + Sync + 'static) -> Self {
         Self(Arc::new(hearing))
@@ -149,9 +149,9 @@ impl Overhear {
     }
 }
 
-impl fmt::Debug for Overhear {
+impl fmt::Debug for OutputObserver {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Overhear(…)")
+        formatter.write_str("OutputObserver(…)")
     }
 }
 

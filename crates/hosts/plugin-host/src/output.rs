@@ -2,7 +2,7 @@
 //! for error messages.
 
 use crate::escape::shown;
-use crate::options::Overhear;
+use crate::options::OutputObserver;
 use crate::redact::LogRedactor;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -56,14 +56,14 @@ pub(crate) struct Writer {
     /// Removes secrets from the output.
     pub(crate) log_redactor: LogRedactor,
     /// An observer of the unredacted output.
-    pub(crate) overhear: Option<Overhear>,
+    pub(crate) output_observer: Option<OutputObserver>,
 }
 
 /// Logs one stream of a process until it is closed.
 pub(crate) async fn log(writer: Writer, stream: Stream, mut from: impl AsyncRead + Unpin) {
     let mut lines = Lines::default();
     let mut limiter = LineLimiter::new(Instant::now());
-    let mut hearing = writer.overhear.as_ref().map(Overhear::stream);
+    let mut hearing = writer.output_observer.as_ref().map(OutputObserver::stream);
     let mut chunk = [0; 4096];
     loop {
         let read = match from.read(&mut chunk).await {
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn last_words_are_the_last_lines_and_fit_to_show() {
+    fn stderr_tail_are_the_last_lines_and_fit_to_show() {
         let last = StderrTail::default();
         assert_eq!(last.quoted(), "");
         for line in 0..10 {

@@ -528,7 +528,7 @@ async fn load_inspected(
         namespace,
         rate_limit: hosted.rate_limit(),
         variables: plugin_options.variables(),
-        host_settings: ManifestSettings::of(&manifest),
+        host_settings: ManifestSettings::from_manifest(&manifest),
         manifest: Some(manifest),
         configs,
         hosted: Some(Arc::new(hosted)),
@@ -637,7 +637,7 @@ fn launch(
         sockets: options.sockets.clone(),
         limits,
         log_redactor: LogRedactor::default(),
-        overhear: options.overhear.clone(),
+        output_observer: options.output_observer.clone(),
     }
 }
 

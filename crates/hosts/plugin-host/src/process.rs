@@ -25,7 +25,7 @@ pub(crate) struct Running {
     /// Set once it has its directory for receipts.
     pub(crate) attached: tokio::sync::OnceCell<()>,
     pub(crate) handle: ProcessHandle,
-    last_words: StderrTail,
+    stderr_tail: StderrTail,
     pub(crate) since: Instant,
     /// Why it was killed, if this host did it.
     kill_reason: OnceLock<KillReason>,
@@ -46,12 +46,12 @@ impl Running {
         announcement: Announcement,
         description: Description,
         handle: ProcessHandle,
-        last_words: StderrTail,
+        stderr_tail: StderrTail,
     ) -> Self {
         let attached = tokio::sync::OnceCell::new();
         let since = Instant::now();
         let kill_reason = OnceLock::new();
-        Self { client, announcement, description, attached, handle, last_words, since, kill_reason }
+        Self { client, announcement, description, attached, handle, stderr_tail, since, kill_reason }
     }
 
     /// A client for calling the process.
@@ -85,7 +85,7 @@ impl Running {
 
     /// Describes its exit, with the last lines of its standard error.
     pub(crate) fn exit_message(&self, how: Ended) -> String {
-        format!("its process exited ({how}){}", self.last_words.quoted())
+        format!("its process exited ({how}){}", self.stderr_tail.quoted())
     }
 }
 

@@ -51,7 +51,7 @@ impl InstalledSchema {
     pub fn named(options: &HostOptions, names: &[&str]) -> Vec<Self> {
         let of = |installed: Installed, scratch| Self {
             index: PluginIndex::read(&installed.directory).ok().flatten(),
-            origin: PluginOrigin::of(&installed.directory, &installed.name),
+            origin: PluginOrigin::from_directory(&installed.directory, &installed.name),
             directory: installed.schema(),
             name: installed.name,
             version: installed.version,
@@ -221,7 +221,7 @@ impl SchemaPackages {
     fn chosen(&self) -> impl Iterator<Item = &Package> {
         self.packages.chunk_by(|left, right| left.name == right.name).filter_map(|versions| {
             let first = versions.first()?;
-            let chosen = self.versions.of(&first.name);
+            let chosen = self.versions.version(&first.name);
             Some(versions.iter().find(|package| Some(&package.version) == chosen.as_ref()).unwrap_or(first))
         })
     }
@@ -236,7 +236,7 @@ impl SchemaPackages {
     }
 
     /// The chosen packages of a namespace.
-    fn of(&self, namespace: &str) -> impl Iterator<Item = &Package> {
+    fn in_namespace(&self, namespace: &str) -> impl Iterator<Item = &Package> {
         self.chosen().filter(move |package| package.namespace.eq_ignore_ascii_case(namespace))
     }
 }
@@ -253,7 +253,7 @@ impl Schemas for SchemaPackages {
 
     /// The class shapes of each package of a namespace, with the prefix by which the package is imported.
     fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
-        let shapes = self.of(namespace).map(|package| {
+        let shapes = self.in_namespace(namespace).map(|package| {
             let classes = package.shapes(narrowing).map_err(|reason| package.unreadable(&reason))?;
             Ok(PackageShapes { name: package.name.clone(), prefix: format!("@{}/", package.name), classes })
         });
@@ -263,7 +263,7 @@ impl Schemas for SchemaPackages {
     /// Describes the selected types of a namespace. An indexed plugin's are read from its index, without evaluation.
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         let mut types = Vec::new();
-        for package in self.of(namespace) {
+        for package in self.in_namespace(namespace) {
             if let Some(indexed) = &package.indexed {
                 types.extend(indexed.descriptors(narrowing).map_err(|reason| package.unreadable(&reason))?);
                 continue;
@@ -276,7 +276,9 @@ impl Schemas for SchemaPackages {
     /// The command that adds an API version to the namespace's schema, if that is possible.
     fn adding_command(&self, namespace: &str) -> Option<String> {
         let is_extensible = |package: &&Package| matches!(&package.files, Files::Generated(generated) if generated.is_extensible());
-        self.of(namespace).find(is_extensible).map(|package| format!("formwork schema add {}", package.name))
+        self.in_namespace(namespace)
+            .find(is_extensible)
+            .map(|package| format!("formwork schema add {}", package.name))
     }
 
     /// The package URI by which a project depends on a plugin's schema.

@@ -135,7 +135,7 @@ impl Staged {
     ///
     /// # Errors
     /// [`StageError`]: the manifest or the executable is missing or unusable.
-    pub fn of(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
+    pub fn from_path(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
         let Source { directory: source, program, name, version } = Source::find(path, program)?;
         let failed = |path: &Path| {
             let path = path.to_owned();

@@ -128,15 +128,15 @@ impl Supervisor {
 
     /// Returns the state that follows a process's death.
     fn died(&self, process: &Running, how: Ended, failures: u32) -> State {
-        let last_words = process.exit_message(how);
-        tracing::warn!(plugin = &*self.launch.name, "{last_words}");
+        let stderr_tail = process.exit_message(how);
+        tracing::warn!(plugin = &*self.launch.name, "{stderr_tail}");
         let forgiven = process.since.elapsed() >= self.launch.limits.healthy;
         let failures = if forgiven { 1 } else { failures + 1 };
         // Restart immediately after the first failure, or after a long uptime.
         if failures == 1 {
             return State::Idle { failures };
         }
-        let why = LaunchError::Ended { how: how.to_string(), last_words: String::new() };
+        let why = LaunchError::Ended { how: how.to_string(), stderr_tail: String::new() };
         self.failed(why, failures)
     }
 

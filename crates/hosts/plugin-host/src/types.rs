@@ -49,7 +49,7 @@ impl PluginTypeRules {
         let schema = Arc::new(schema(&descriptor)?);
         let parent = parent(&descriptor);
         let discovery = descriptor.schema.discoverable.then(|| Discovery { parent: parent.clone() });
-        let identity = identity::of(&descriptor, label);
+        let identity = identity::identifying_paths(&descriptor, label);
         let not_secret = not_secret(&descriptor);
         let descriptor = Some(descriptor);
         let abilities = TypeAbilities::default();
@@ -128,7 +128,7 @@ impl PluginTypeRules {
             Err(fault) => rules.unavailable = Some(fault.to_string()),
         }
         rules.parent = parent(&descriptor);
-        rules.identity = identity::of(&descriptor, None);
+        rules.identity = identity::identifying_paths(&descriptor, None);
         rules.not_secret = not_secret(&descriptor);
         rules.descriptor = Some(Arc::new(descriptor));
         rules

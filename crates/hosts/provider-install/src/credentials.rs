@@ -37,7 +37,7 @@ impl Endpoint {
     }
 
     /// A URL of an API, with the token that the user has for its host and port.
-    pub(crate) fn of(web: &Web, url: Url) -> Self {
+    pub(crate) fn from_url(web: &Web, url: Url) -> Self {
         let host = url.host_str().unwrap_or_default();
         let key = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         Self::with(url, "Bearer", web.tokens.get(&key).cloned())
@@ -69,7 +69,7 @@ impl Endpoint {
     pub(crate) fn service(&self, web: &Web, document: &Url, url: Url) -> Self {
         match self.token_for(document) {
             Some(token) if web::may_lead(document, &url) => Self::with(url, self.scheme, Some(token.clone())),
-            _ => Self::of(web, url),
+            _ => Self::from_url(web, url),
         }
     }
 

@@ -34,7 +34,7 @@ pub(crate) async fn versions(
 ) -> Result<Vec<ProviderRelease>, InstallError> {
     // Without `./`, a host with a port would be read as a scheme.
     let index = web::join(&web::as_directory(base.clone()), &format!("./{address}/index.json"))?;
-    let index = Endpoint::of(web, index);
+    let index = Endpoint::from_url(web, index);
     let Some((Index { versions }, _)) = web.json(&index).await? else { return Ok(Vec::new()) };
     let found = |version: &String| {
         let version = Version::parse(version).ok()?;

@@ -25,7 +25,7 @@ pub(crate) enum Format {
 
 impl Format {
     /// The format that the first bytes announce.
-    pub(crate) fn of(content: &[u8]) -> Option<Self> {
+    pub(crate) fn detect(content: &[u8]) -> Option<Self> {
         match content {
             [b'P', b'K', ..] => Some(Self::Zip),
             [0x1f, 0x8b, ..] => Some(Self::TarGzip),
@@ -59,7 +59,7 @@ impl Read for GzipMembers<'_> {
         loop {
             let count = self.0.read(buffer)?;
             let rest = *self.0.get_ref();
-            if count > 0 || buffer.is_empty() || !matches!(Format::of(rest), Some(Format::TarGzip)) {
+            if count > 0 || buffer.is_empty() || !matches!(Format::detect(rest), Some(Format::TarGzip)) {
                 return Ok(count);
             }
             self.0 = GzDecoder::new(rest);

@@ -77,7 +77,7 @@ pub fn releases<'a>(
     module: &'a str,
 ) -> BoxFuture<'a, Result<Vec<Release>, InstallError>> {
     Box::pin(async move {
-        let discovery = Endpoint::of(web, web::join(origin, "/.well-known/terraform.json")?);
+        let discovery = Endpoint::from_url(web, web::join(origin, "/.well-known/terraform.json")?);
         let (Services { modules }, document) = web.required_json(&discovery).await?;
         let modules =
             modules.ok_or_else(|| web::invalid(&document, "the host has no module registry".to_owned()))?;
@@ -202,7 +202,7 @@ impl Download {
         directory: &Path,
     ) -> Result<Option<Downloaded>, InstallError> {
         let (content, header, response) = web.archive_or_pointer(&self.0.at(url)).await?;
-        if let Some(format) = Format::of(&content) {
+        if let Some(format) = Format::detect(&content) {
             format.unpack(&content, directory).map_err(|error| self.unusable(&error.to_string()))?;
             return Ok(Some(Downloaded::Files));
         }

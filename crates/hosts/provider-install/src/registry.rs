@@ -76,7 +76,7 @@ pub(crate) async fn versions(
     origin: &Url,
     address: &Address,
 ) -> Result<Vec<ProviderRelease>, InstallError> {
-    let discovery = Endpoint::of(web, web::join(origin, "/.well-known/terraform.json")?);
+    let discovery = Endpoint::from_url(web, web::join(origin, "/.well-known/terraform.json")?);
     let (Services { providers }, document) = web.required_json(&discovery).await?;
     let providers =
         providers.ok_or_else(|| web::invalid(&document, "the host has no provider registry".to_owned()))?;

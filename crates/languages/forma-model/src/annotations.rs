@@ -58,11 +58,11 @@ pub(crate) enum Step {
 impl Annotations {
     /// Returns the annotations of a row, or empty ones if its metadata has another shape.
     pub fn of_row(row: &Row) -> Self {
-        Self::of(row.declared_metadata())
+        Self::from_metadata(row.declared_metadata())
     }
 
     /// Parses the annotations in some metadata; empty ones if there are none, or they have another shape.
-    pub fn of(metadata: &Metadata) -> Self {
+    pub fn from_metadata(metadata: &Metadata) -> Self {
         metadata.annotations().and_then(|annotations| Self::deserialize(annotations).ok()).unwrap_or_default()
     }
 
@@ -88,7 +88,7 @@ impl Annotations {
 
     /// Copies into a patch (a partial declaration) the annotations of every property that the patch does not set.
     pub fn patch(mut self, patch: &mut ResourceDesired) {
-        let own = Self::of(&patch.metadata);
+        let own = Self::from_metadata(&patch.metadata);
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
         self.values.retain(|(steps, _)| !matches!(steps.first(), Some(Step::Key(key)) if is_named(key)));
         self.values.extend(own.values);
@@ -111,7 +111,7 @@ impl Annotations {
             }
             _ => {}
         });
-        let mut annotations = Self::of(&resource.metadata);
+        let mut annotations = Self::from_metadata(&resource.metadata);
         annotations.values.retain(|(_, form)| !matches!(form, Form::Embed(text) if !public.contains(text)));
         let lifecycle = resource.metadata.lifecycle().clone();
         resource.metadata = Metadata::new(annotations.into_metadata().annotations().cloned(), lifecycle);
@@ -186,7 +186,7 @@ fn scalars(element: &Expr) -> BTreeMap<Arc<str>, Json> {
 /// Restores the declared form of the value at `steps`. Returns whether a matching value was found.
 fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectId) -> bool {
     let restored = match steps {
-        [] => form.of(value, project).map(Observed::Leaf),
+        [] => form.convert(value, project).map(Observed::Leaf),
         [Step::Key(key), rest @ ..] => value.members().and_then(|mut members| {
             let (_, member) = members.iter_mut().find(|(name, _)| name == key)?;
             restore(member, rest, form, project).then(|| Observed::object(members.into_iter().collect()))
@@ -216,7 +216,7 @@ fn has_scalars(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
 
 impl Form {
     /// Converts a sent value to this form; `None` if it cannot have been declared that way.
-    fn of(&self, sent: &Observed, project: &ProjectId) -> Option<ObservedLeaf> {
+    fn convert(&self, sent: &Observed, project: &ProjectId) -> Option<ObservedLeaf> {
         let Self::Embed(template) = self else { return Some(ObservedLeaf::Once(Box::new(sent.clone()))) };
         let sent = sent.as_plain()?;
         let declared = references::parts(template, &mut |envelope| envelope.resolved(project)).ok()?;

@@ -29,12 +29,12 @@ pub struct SourceCall<'a> {
     /// The configuration of its target, if the forma declares that.
     pub target_config: Option<&'a Expr>,
     /// Its target, and the other resources there.
-    pub surroundings: Surroundings<'a>,
+    pub expansion_context: ExpansionContext<'a>,
 }
 
 /// The place of a source's resources.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Surroundings<'a> {
+pub struct ExpansionContext<'a> {
     /// The label of its target.
     pub target: &'a str,
     /// That target, if the forma declares it.
@@ -76,7 +76,7 @@ pub trait TargetReader: Debug + Send + Sync {
     /// not record the answer.
     fn look_up(&self, call: &SourceCall<'_>, type_name: &str, arguments: Json) -> TargetAnswer;
 
-    /// Whether the evaluation repeats the last one with stand-ins for secrets, and so can ask nothing new.
+    /// Whether the evaluation repeats the last one with dummy values for secrets, and so can ask nothing new.
     fn is_repeating(&self) -> bool;
 }
 
@@ -105,7 +105,7 @@ pub trait Interest: Debug + Send + Sync {
     /// The type of those resources.
     fn type_name(&self) -> &str;
 
-    /// Whether the source must be expanded again, with these as its [`Surroundings::planned`].
+    /// Whether the source must be expanded again, with these as its [`ExpansionContext::planned`].
     fn is_outdated_by(&self, planned: &[Expr]) -> bool;
 }
 

@@ -230,7 +230,7 @@ impl Forma {
     }
 
     /// Returns the source files with the quoted text of each secret masked, for use in diagnostics.
-    pub fn drawable(&self) -> SourceMap {
+    pub fn redacted_source(&self) -> SourceMap {
         let mut spans: Vec<Span> = Vec::new();
         let configs =
             self.targets.iter().map(|target| (Cow::Owned(target.shown_config()), target.path.key("Config")));

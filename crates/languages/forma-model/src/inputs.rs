@@ -22,7 +22,7 @@ pub struct SourceInputs {
 
 impl SourceInputs {
     /// Summarises a forma's variables. `given` holds the properties and environment variables that it has read.
-    pub fn of(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
+    pub fn from_forma(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
         // A new password does not make another environment, and no label depends on it.
         let mut given = given.clone();
         for property in forma.properties.values().filter(|property| VariableView(property).is_sensitive()) {

@@ -24,7 +24,7 @@ pub(crate) enum Form<'a> {
 impl<'a> Form<'a> {
     /// Classifies a value. A `literal` around a value without expressions is itself plain data, so that properties
     /// with that one member keep it.
-    pub(crate) fn of(value: &'a Json) -> Self {
+    pub(crate) fn from_value(value: &'a Json) -> Self {
         let Some((key, inner)) = single_member(value) else { return Self::Data };
         match (key, inner) {
             ("ref", Json::String(text)) => Self::Ref(text),
@@ -146,10 +146,10 @@ mod tests {
 
     #[test]
     fn an_expression_has_one_key_and_a_text() {
-        assert_eq!(Form::of(&json!({"ref": "A"})), Form::Ref("A"));
-        assert_eq!(Form::of(&json!({"param": "A"})), Form::Param("A"));
-        assert_eq!(Form::of(&json!({"sub": "A"})), Form::Sub("A"));
-        assert_eq!(Form::of(&json!({"ref_attr": "A.b"})), Form::RefAttr("A.b"));
+        assert_eq!(Form::from_value(&json!({"ref": "A"})), Form::Ref("A"));
+        assert_eq!(Form::from_value(&json!({"param": "A"})), Form::Param("A"));
+        assert_eq!(Form::from_value(&json!({"sub": "A"})), Form::Sub("A"));
+        assert_eq!(Form::from_value(&json!({"ref_attr": "A.b"})), Form::RefAttr("A.b"));
         for data in [
             json!({"ref": "A", "param": "B"}),
             json!({"ref": 1}),
@@ -158,7 +158,7 @@ mod tests {
             json!("ref"),
             json!([{"ref": "A"}]),
         ] {
-            assert_eq!(Form::of(&data), Form::Data, "{data}");
+            assert_eq!(Form::from_value(&data), Form::Data, "{data}");
         }
     }
 
@@ -175,7 +175,7 @@ mod tests {
         ] {
             let value = json!({ "literal": inner });
             let expected = if unwrapped { Form::Literal(&value["literal"]) } else { Form::Plain };
-            assert_eq!(Form::of(&value), expected, "{value}");
+            assert_eq!(Form::from_value(&value), expected, "{value}");
         }
     }
 

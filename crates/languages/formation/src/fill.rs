@@ -9,7 +9,7 @@ use formwork_core_model::{Json, as_text};
 /// # Errors
 /// The first name for which `of` returns `None`.
 pub fn fill_references(value: &Json, of: &mut dyn FnMut(&str) -> Option<Json>) -> Result<Json, String> {
-    match Form::of(value) {
+    match Form::from_value(value) {
         Form::Ref(name) | Form::RefAttr(name) => of(name).ok_or_else(|| name.to_owned()),
         Form::Sub(text) => substituted(text, of).map(Json::String),
         Form::Literal(inner) => Ok(inner.clone()),

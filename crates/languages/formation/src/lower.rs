@@ -182,7 +182,7 @@ impl<'a> Lowering<'a> {
 
     /// Lowers the properties, and marks those that the type treats as credentials as secret (INV-9).
     fn properties(&mut self, declaration: &Declaration, section: Item<'_>, path: &Path) -> Expr {
-        let mut properties = Walk::new(&mut self.names, path).bag(section);
+        let mut properties = Walk::new(&mut self.names, path).properties(section);
         if declaration.parametrised {
             let declared = DeclaredProperties { properties: &properties, path, node: section.node };
             self.check_again(declaration, &declared);
@@ -221,7 +221,7 @@ impl<'a> Lowering<'a> {
         let members = self.section("outputs").and_then(Item::members).into_iter().flatten();
         let lowered = members.map(|(name, item)| {
             let name = name.to_arc();
-            if let Form::RefAttr(text) = Form::of(item.value)
+            if let Form::RefAttr(text) = Form::from_value(item.value)
                 && let Some((label, attribute)) = text.split_once('.')
             {
                 return (
@@ -238,7 +238,7 @@ impl<'a> Lowering<'a> {
     /// Lowers the template's `metadata` section, if it has one.
     fn metadata(&mut self) -> Option<Expr> {
         let section = self.section("metadata")?;
-        Some(Walk::new(&mut self.names, &Path::of(["metadata"])).bag(section))
+        Some(Walk::new(&mut self.names, &Path::of(["metadata"])).properties(section))
     }
 }
 

@@ -177,18 +177,18 @@ fn type_rule(schema: &Schema) -> Json {
         schema.properties.iter().map(|(name, schema)| (name.to_string(), property(schema))).collect();
     let required: Vec<_> =
         schema.properties.iter().filter(|(_, schema)| is_required(schema)).map(|(name, _)| &**name).collect();
-    let mut bag = json!({
+    let mut object = json!({
         "type": "object",
         "additionalProperties": false,
         "properties": properties,
         "required": required,
     });
     if !schema.doc.is_empty() {
-        bag["description"] = Json::from(&*schema.doc);
+        object["description"] = Json::from(&*schema.doc);
     }
     json!({
         "if": { "properties": { "type": { "const": schema.type_name } }, "required": ["type"] },
-        "then": { "properties": { "properties": bag } },
+        "then": { "properties": { "properties": object } },
     })
 }
 

@@ -107,15 +107,17 @@ impl Template {
                 }
             }
             // The type's rules may name further secrets, at any depth.
-            let mut bag = Json::Object(std::mem::take(properties));
-            let places = rules.sensitive(&Expr::Plain(bag.clone()));
+            let mut declared = Json::Object(std::mem::take(properties));
+            let places = rules.sensitive(&Expr::Plain(declared.clone()));
             for place in places.iter().filter(|place| !is_plain_header_at(place)) {
-                if let Some(value) = place.get_mut(&mut bag).filter(|value| !is_reference_expression(value)) {
+                if let Some(value) =
+                    place.get_mut(&mut declared).filter(|value| !is_reference_expression(value))
+                {
                     *value = mask();
                 }
             }
-            if let (Some(properties), Json::Object(bag)) = (path.get_mut(&mut masked), bag) {
-                *properties = Json::Object(bag);
+            if let (Some(properties), Json::Object(declared)) = (path.get_mut(&mut masked), declared) {
+                *properties = Json::Object(declared);
             }
         }
         masked
@@ -124,7 +126,7 @@ impl Template {
 
 /// Whether a value is an expression that stands for something else, rather than for its own text.
 pub(crate) fn is_reference_expression(value: &Json) -> bool {
-    match Form::of(value) {
+    match Form::from_value(value) {
         Form::Ref(_) | Form::Param(_) | Form::RefAttr(_) => true,
         Form::Sub(text) => text.contains("${"),
         Form::Data | Form::Plain | Form::Literal(_) => false,

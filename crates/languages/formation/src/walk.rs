@@ -93,7 +93,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
     }
 
     /// Converts an object that is never itself an expression, such as `properties` or `metadata`.
-    pub(crate) fn bag(&mut self, item: Item<'_>) -> Expr {
+    pub(crate) fn properties(&mut self, item: Item<'_>) -> Expr {
         self.data(item).unwrap_or_else(|| Expr::Plain(item.value.clone()))
     }
 
@@ -106,7 +106,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
     /// literal parts are copied once, by whoever holds them.
     fn changed(&mut self, item: Item<'_>) -> Option<Expr> {
         let spot = ExpressionSite { trail: &self.trail, node: item.node };
-        let leaf = match Form::of(item.value) {
+        let leaf = match Form::from_value(item.value) {
             Form::Data => return self.data(item),
             Form::Plain => return None,
             Form::Literal(inner) => return Some(Expr::Plain(inner.clone())),

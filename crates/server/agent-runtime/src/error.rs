@@ -34,7 +34,7 @@ pub struct Error {
 impl Error {
     /// An error with one of the runtime's own codes.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
-        Self::of(code.status(), code.as_str(), message)
+        Self::from_status(code.status(), code.as_str(), message)
     }
 
     /// Whether the error has this code.
@@ -42,13 +42,13 @@ impl Error {
         self.code == code.as_str()
     }
 
-    fn of(status: u16, code: &str, message: impl Into<String>) -> Self {
+    fn from_status(status: u16, code: &str, message: impl Into<String>) -> Self {
         Self { status, code: code.to_owned(), message: message.into(), meta: Json::Null, transient: false }
     }
 
     /// An error with one of the server's codes.
     pub fn wire(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self::of(status_of(code).as_u16(), code.as_str(), message)
+        Self::from_status(status_of(code).as_u16(), code.as_str(), message)
     }
 
     /// 400 `VALIDATION_FAILED`.

@@ -126,7 +126,7 @@ impl Occurrence {
     pub(crate) fn file(self, tx: &mut Tx<'_>, project: &ProjectId) -> Result<Option<StoredObject>> {
         let key = self.key();
         let now = iso(tx.now()?);
-        if let Some(open) = tx.raw.find(Some(project), TYPE, &key)?.and_then(Record::of) {
+        if let Some(open) = tx.raw.find(Some(project), TYPE, &key)?.and_then(Record::from_object) {
             change(tx, &open, |exception| {
                 exception.occurrence_count += 1;
                 exception.last_seen_at = now;

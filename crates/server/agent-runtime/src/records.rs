@@ -32,13 +32,15 @@ impl std::ops::Deref for Record {
 
 impl Record {
     /// The record of an object; `None` if it is in no project.
-    pub fn of(object: StoredObject) -> Option<Self> {
+    pub fn from_object(object: StoredObject) -> Option<Self> {
         Some(Self { project: object.project.clone()?, object })
     }
 
     /// The record of an object, if it has this project and type.
     fn within(object: Option<StoredObject>, project: &ProjectId, type_name: &str) -> Option<Self> {
-        object.and_then(Self::of).filter(|found| found.type_name == type_name && found.project == *project)
+        object
+            .and_then(Self::from_object)
+            .filter(|found| found.type_name == type_name && found.project == *project)
     }
 
     /// The properties as a type. A value that came from a secret is still encrypted: see [`Runtime::open`].
@@ -96,7 +98,8 @@ pub(crate) fn merge(object: &mut Map<String, Json>, members: &impl serde::Serial
 
 /// Wraps an object that the runtime has just written, which must be in a project.
 fn written(object: StoredObject) -> Result<Record> {
-    Record::of(object).ok_or_else(|| Error::internal("the runtime wrote an object without a project"))
+    Record::from_object(object)
+        .ok_or_else(|| Error::internal("the runtime wrote an object without a project"))
 }
 
 /// One transaction. It runs on the store's only writer, so it must be short and must not wait for anything.
@@ -255,7 +258,7 @@ impl Runtime {
             let page = self.reader.objects(&query).await?;
             query.offset += page.items.len();
             let is_last = page.items.len() < query.limit;
-            all.extend(page.items.into_iter().filter_map(Record::of));
+            all.extend(page.items.into_iter().filter_map(Record::from_object));
             if is_last {
                 break;
             }
@@ -291,7 +294,9 @@ impl Runtime {
     /// The settings of a project.
     pub async fn settings(&self, project: &ProjectId) -> Result<ProjectSettings> {
         let found = self.reader.object(project.as_str()).await?;
-        Ok(ProjectSettings::of(&found.ok_or_else(|| Error::not_found("project", project.as_str()))?)?)
+        Ok(ProjectSettings::from_project(
+            &found.ok_or_else(|| Error::not_found("project", project.as_str()))?,
+        )?)
     }
 
     /// Encrypts a value that the record with this id keeps, such as a tool context.

@@ -73,13 +73,14 @@ pub struct ComputedChanges {
 pub struct LastSync {
     /// The declared resources that had drifted at the last sync, or that their schemas say an apply would replace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub divergences: Vec<Divergence>,
+    pub divergences: Vec<ResourceDiff>,
 }
 
 /// A declared resource that differs from its stored state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
-pub struct Divergence {
+#[schema(as = Divergence)]
+pub struct ResourceDiff {
     /// Its stack.
     pub stack: String,
     /// Its type.

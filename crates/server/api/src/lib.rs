@@ -69,9 +69,9 @@ pub use credentials::{
 };
 pub use discovery::{ScannedTarget, ScannedTargets, UnsupportedObjects};
 pub use drift::{
-    AppliedPatch, ComputedChanges, Coverage, Divergence, DriftChange, DriftOrigin, DriftStatus,
-    FormationDrift, LastSync, PatchOrigin, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
-    StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
+    AppliedPatch, ComputedChanges, Coverage, DriftChange, DriftOrigin, DriftStatus, FormationDrift, LastSync,
+    PatchOrigin, PolicyActed, ProjectDrift, ResourceDiff, ResourceDrift, StackDrift, StackReconciled,
+    StackResourceDrift, Synchronize, Synchronized, Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};

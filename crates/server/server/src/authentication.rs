@@ -22,7 +22,7 @@ pub(crate) async fn bearer_or_cookie(
     headers: &HeaderMap,
 ) -> Result<Caller, ApiFailure> {
     if !headers.contains_key(AUTHORIZATION)
-        && let Ok(site) = site::of(&app.options, headers)
+        && let Ok(site) = site::public_url(&app.options, headers)
         && let Some(person) = cookies::person(&app.control, &site, method, headers).await?
     {
         return Ok(Caller(Principal { trace: request_context::traceparent(), ..person }));

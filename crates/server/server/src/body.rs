@@ -20,11 +20,11 @@ struct BodyFields {
 }
 
 impl BodyFields {
-    fn of<T: PartialSchema>() -> Self {
+    fn from_schema<T: PartialSchema>() -> Self {
         Self::of_schema(T::schema())
     }
 
-    /// The body of [`Self::of`]. It is not generic, so that it is compiled once and not for every type.
+    /// The body of [`Self::from_schema`]. It is not generic, so that it is compiled once and not for every type.
     fn of_schema(schema: RefOr<Schema>) -> Self {
         match schema {
             RefOr::T(Schema::Object(object)) => {
@@ -80,7 +80,7 @@ pub(crate) fn parse_json(bytes: &[u8]) -> Result<Json, ApiFailure> {
 
 /// Deserialises a body as the route's type. Unknown fields are reported first, then missing ones, then wrong types.
 pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<T, RejectedBody> {
-    let body = check_shape(body, &BodyFields::of::<T>())?;
+    let body = check_shape(body, &BodyFields::from_schema::<T>())?;
     serde_path_to_error::deserialize(&body)
         .map_err(|error| RejectedBody { failure: wrong_type_error(&error), read: Some(body) })
 }
@@ -185,14 +185,14 @@ mod tests {
 
     #[test]
     fn the_fields_of_a_body_are_those_of_its_schema() {
-        let shape = BodyFields::of::<CreateFormation>();
+        let shape = BodyFields::from_schema::<CreateFormation>();
         let fields: Vec<_> = shape.fields.iter().map(String::as_str).collect();
         assert_eq!(
             fields,
             ["metadata", "name", "on_failure", "parameters", "plan_hash", "project_id", "template"]
         );
         assert_eq!(shape.required, ["name", "template"]);
-        assert!(BodyFields::of::<UpdateFormation>().required.is_empty());
+        assert!(BodyFields::from_schema::<UpdateFormation>().required.is_empty());
     }
 
     #[test]

@@ -4,7 +4,7 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::HeaderValue;
 use axum::middleware::Next;
 use axum::response::Response;
-use formwork_control::Vitals;
+use formwork_control::InstanceMetrics;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ pub trait RequestMonitor: Debug + Send + Sync + 'static {
     fn arrived(&self, method: &str, route: &str, traceparent: Option<&str>) -> Box<dyn OpenRequest>;
 
     /// All metrics, in Prometheus's text format 0.0.4.
-    fn metrics(&self, vitals: &Vitals) -> String;
+    fn metrics(&self, instance_metrics: &InstanceMetrics) -> String;
 }
 
 /// A request that is being answered. It is dropped without an answer if its client goes away.

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 /// The plan of a formation.
 pub(crate) fn formation(planned: control::PlannedForma) -> Json {
-    let details = planned.changes.iter().map(AddedMembers::of).collect();
+    let details = planned.changes.iter().map(AddedMembers::from_change).collect();
     let mut further = refusing(&planned.refusals);
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);
@@ -125,7 +125,7 @@ pub(crate) fn forma(
     planned: control::PlannedForma,
     answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
 ) -> Json {
-    let details = planned.changes.iter().map(AddedMembers::of).collect();
+    let details = planned.changes.iter().map(AddedMembers::from_change).collect();
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
     further.users = planned.users.iter().map(stack_user).collect();
@@ -224,7 +224,7 @@ struct AddedMembers {
 }
 
 impl AddedMembers {
-    fn of(change: &control::PlanChange) -> Self {
+    fn from_change(change: &control::PlanChange) -> Self {
         Self {
             details: change_details(change),
             effect: effect(&change.details),

@@ -20,7 +20,7 @@ pub(crate) fn public(options: &ServerOptions) -> Option<&PublicUrl> {
 ///
 /// # Errors
 /// The server has no TCP address, or the host does not count.
-pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicUrl, ApiFailure> {
+pub(crate) fn public_url(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicUrl, ApiFailure> {
     if let Some(site) = public(options) {
         return Ok(site.clone());
     }
@@ -65,7 +65,7 @@ mod tests {
         let origin = |host: &str, is_tls| {
             let listening = Some(listening("127.0.0.1:5047", is_tls));
             let headers = HeaderMap::from_iter([(header::HOST, host.parse().expect("a header"))]);
-            let site = of(&ServerOptions { listening, ..ServerOptions::default() }, &headers);
+            let site = public_url(&ServerOptions { listening, ..ServerOptions::default() }, &headers);
             site.ok().map(|site| site.origin().to_owned())
         };
         for host in ["127.0.0.1:5047", "localhost:8000", "[::1]:5047", "192.0.2.1"] {

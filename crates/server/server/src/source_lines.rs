@@ -14,7 +14,7 @@ const LISTS: [&str; 3] = ["errors", "warnings", "details"];
 pub(crate) struct SentTemplate(Option<String>);
 
 impl SentTemplate {
-    pub(crate) fn of(template: Option<&Json>) -> Self {
+    pub(crate) fn from_template(template: Option<&Json>) -> Self {
         Self(template.and_then(Json::as_str).map(str::to_owned))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! The ledger is the state database.
 
-use formwork_control::{DriftChecks, Vitals};
+use formwork_control::{DriftChecks, InstanceMetrics};
 use formwork_engine::WaitsFor;
 use prometheus_client::encoding::prometheus_text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -89,9 +89,9 @@ impl Metrics {
     }
 
     /// All metrics, in Prometheus's text format.
-    pub(crate) fn text(&self, vitals: &Vitals) -> String {
+    pub(crate) fn text(&self, instance_metrics: &InstanceMetrics) -> String {
         let mut text = String::new();
-        for registry in [&self.registry, &snapshot(vitals)] {
+        for registry in [&self.registry, &snapshot(instance_metrics)] {
             encode(&mut text, registry).expect("writing to a string does not fail");
         }
         text
@@ -99,25 +99,37 @@ impl Metrics {
 }
 
 /// The metrics that are computed afresh for each scrape.
-fn snapshot(vitals: &Vitals) -> Registry {
+fn snapshot(instance_metrics: &InstanceMetrics) -> Registry {
     let mut registry = Registry::with_prefix(PREFIX);
     // `waiting` has one entry for each waiting step. Those that wait for a permit are queued, and the rest are active.
-    let queued = vitals.waiting.iter().filter(|on| matches!(on, WaitsFor::Permit)).count();
+    let queued = instance_metrics.waiting.iter().filter(|on| matches!(on, WaitsFor::Permit)).count();
     for (name, help, value) in [
-        ("operations_running", "Operations that run in this process", vitals.running),
+        ("operations_running", "Operations that run in this process", instance_metrics.running),
         ("queue_depth", "Steps that wait for a rate limit or for the limit on concurrent calls", queued),
-        ("steps_active", "Steps that call a provider or wait for one", vitals.waiting.len() - queued),
-        ("operations_unfinished", "Unfinished operations in the ledger", vitals.unfinished),
-        ("operations_unattended", "Unfinished operations without a current lease", vitals.unattended),
-        ("resources", "Managed resources in the ledger", vitals.census.managed),
-        ("resources_drifted", "Resources that differed when a sync last read them", vitals.census.drifted),
+        (
+            "steps_active",
+            "Steps that call a provider or wait for one",
+            instance_metrics.waiting.len() - queued,
+        ),
+        ("operations_unfinished", "Unfinished operations in the ledger", instance_metrics.unfinished),
+        (
+            "operations_unattended",
+            "Unfinished operations without a current lease",
+            instance_metrics.unattended,
+        ),
+        ("resources", "Managed resources in the ledger", instance_metrics.census.managed),
+        (
+            "resources_drifted",
+            "Resources that differed when a sync last read them",
+            instance_metrics.census.drifted,
+        ),
     ] {
         registry.register(name, help, ConstGauge::new(value));
     }
-    let oldest = ConstGauge::new(vitals.oldest.as_secs_f64());
+    let oldest = ConstGauge::new(instance_metrics.oldest.as_secs_f64());
     registry.register("oldest_operation_age_seconds", "Age of the oldest unfinished operation", oldest);
 
-    let DriftChecks { unchanged, changed, gone, failed } = vitals.checks;
+    let DriftChecks { unchanged, changed, gone, failed } = instance_metrics.checks;
     let checks = counters(&mut registry, "drift_checks", "Objects that the syncs of this process read");
     for (result, count) in
         [("unchanged", unchanged), ("changed", changed), ("gone", gone), ("failed", failed)]

@@ -2,7 +2,7 @@
 
 use crate::metrics::label;
 use crate::{Recorder, Span, Telemetry};
-use formwork_control::Vitals;
+use formwork_control::InstanceMetrics;
 use formwork_server::{OpenRequest, RequestMonitor};
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;
@@ -40,8 +40,8 @@ impl RequestMonitor for Telemetry {
     }
 
     /// Renders all metrics in Prometheus's text format.
-    fn metrics(&self, vitals: &Vitals) -> String {
-        self.0.metrics.text(vitals)
+    fn metrics(&self, instance_metrics: &InstanceMetrics) -> String {
+        self.0.metrics.text(instance_metrics)
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
         for method in ["BREW", "STEEP"] {
             telemetry.arrived(method, "", None).answered(401);
         }
-        let text = telemetry.metrics(&Vitals::default());
+        let text = telemetry.metrics(&InstanceMetrics::default());
         let series: Vec<_> = text.lines().filter(|line| line.starts_with("formwork_http_")).collect();
         assert_eq!(
             series,

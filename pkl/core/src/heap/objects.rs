@@ -91,7 +91,7 @@ pub(crate) enum Role {
     /// It stands for a module.
     Module,
     /// A `pkl:reflect` mirror whose slots are not allocated yet. `reads` counts the reads of its properties.
-    Hollow { reads: u8 },
+    Unfilled { reads: u8 },
 }
 
 /// An object.
@@ -131,8 +131,8 @@ impl Object<'_> {
     }
 
     /// Whether it is a mirror that has no slots yet.
-    pub(crate) fn is_hollow(&self) -> bool {
-        matches!(self.role, Role::Hollow { .. })
+    pub(crate) fn is_unfilled(&self) -> bool {
+        matches!(self.role, Role::Unfilled { .. })
     }
 
     /// Whether it shows another object's members.

@@ -126,7 +126,7 @@ pub(crate) fn lower_class(cx: Context<'_>, class: &ClassIr) -> ClassMembers {
 pub(super) fn body_method(cx: Context<'_>, id: ast::MethodId, modifiers: Modifiers) -> Arc<Method> {
     let ast::Method { name, span, .. } = cx.ast[id];
     let owner = Owner { module: cx.module, numbers: cx.numbers, class_name: None };
-    owner.method(Head { name, modifiers, span }, Signature::of(cx.ast, id))
+    owner.method(Head { name, modifiers, span }, Signature::from_ast(cx.ast, id))
 }
 
 /// The module, class or body whose declarations are lowered.

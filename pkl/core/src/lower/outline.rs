@@ -59,7 +59,7 @@ pub(super) struct Signature {
 
 impl Outline {
     /// The outline of a tree.
-    pub(crate) fn of(ast: &Ast, root: ast::Module, interner: &Interner) -> Self {
+    pub(crate) fn from_ast(ast: &Ast, root: ast::Module, interner: &Interner) -> Self {
         let name = root.decl.map(|decl| &ast[decl.name]).unwrap_or_default();
         let name: Vec<Arc<str>> = name.iter().map(|part| interner.text(part.symbol)).collect();
         let link = |base: ast::ModuleBase| ModuleLink {
@@ -77,7 +77,10 @@ impl Outline {
                 ast[decl.annotations].iter().find_map(|annotation| min_version(ast, annotation, interner))
             }),
             imports: ast[root.imports].iter().map(|node| import(ast, node, interner)).collect(),
-            declarations: ast[root.members].iter().map(|member| Declaration::of(ast, *member)).collect(),
+            declarations: ast[root.members]
+                .iter()
+                .map(|member| Declaration::from_member(ast, *member))
+                .collect(),
         }
     }
 }
@@ -109,7 +112,7 @@ fn import(ast: &Ast, node: &ast::Import, interner: &Interner) -> ImportIr {
 }
 
 impl Declaration {
-    fn of(ast: &Ast, member: ModuleMember) -> Self {
+    fn from_member(ast: &Ast, member: ModuleMember) -> Self {
         let declared = |name, modifiers, span, kind| Self {
             head: Head { name, modifiers: ast.modifier_set(modifiers), span },
             kind,
@@ -137,7 +140,7 @@ impl Declaration {
             }
             ModuleMember::Method(id) => {
                 let ast::Method { name, modifiers, span, .. } = ast[id];
-                declared(name, modifiers, span, Kind::Method(Signature::of(ast, id)))
+                declared(name, modifiers, span, Kind::Method(Signature::from_ast(ast, id)))
             }
         }
     }
@@ -146,15 +149,15 @@ impl Declaration {
     pub(super) fn of_class(ast: &Ast, class: ast::ClassId) -> Vec<Self> {
         let members = ast[class].body.map(|body| &ast[body.members]).unwrap_or_default();
         let declared = |member: &ast::ClassMember| match *member {
-            ast::ClassMember::Property(id) => Self::of(ast, ModuleMember::Property(id)),
-            ast::ClassMember::Method(id) => Self::of(ast, ModuleMember::Method(id)),
+            ast::ClassMember::Property(id) => Self::from_member(ast, ModuleMember::Property(id)),
+            ast::ClassMember::Method(id) => Self::from_member(ast, ModuleMember::Method(id)),
         };
         members.iter().map(declared).collect()
     }
 }
 
 impl Signature {
-    pub(super) fn of(ast: &Ast, id: ast::MethodId) -> Self {
+    pub(super) fn from_ast(ast: &Ast, id: ast::MethodId) -> Self {
         let node = &ast[id];
         Self { id, body: node.body, arity: node.params.len(), annotated: !node.annotations.is_empty() }
     }

@@ -29,7 +29,7 @@ pub(super) static PROPERTIES: Table = &[
 ];
 
 /// The contents of a `Bytes` value.
-fn of(vm: &Vm<'_>, value: Value) -> Arc<[u8]> {
+fn bytes_in(vm: &Vm<'_>, value: Value) -> Arc<[u8]> {
     match value {
         Value::Bytes(id) => Arc::clone(vm.heap.bytes_of(id)),
         other => panic!("the declaration says Bytes, not {other:?}"),
@@ -37,12 +37,12 @@ fn of(vm: &Vm<'_>, value: Value) -> Arc<[u8]> {
 }
 
 fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(of(vm, this).len()))
+    Ok(args::count(bytes_in(vm, this).len()))
 }
 
 /// The length as a `DataSize`, in the largest decimal unit up to gigabytes that it reaches.
 fn size(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let length = i64::try_from(of(vm, this).len()).unwrap_or(i64::MAX);
+    let length = i64::try_from(bytes_in(vm, this).len()).unwrap_or(i64::MAX);
     let unit = match length {
         ..1_000 => DataSizeUnit::Bytes,
         1_000..1_000_000 => DataSizeUnit::Kilobytes,
@@ -55,7 +55,7 @@ fn size(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 macro_rules! texts {
     ($($name:ident: $text:path;)*) => {$(
         fn $name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-            let text = $text(&of(vm, this));
+            let text = $text(&bytes_in(vm, this));
             Ok(vm.heap.string(text))
         }
     )*};
@@ -70,17 +70,17 @@ texts! {
 }
 
 fn sha256_int(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Int(bytes::sha256_int(&of(vm, this))))
+    Ok(Value::Int(bytes::sha256_int(&bytes_in(vm, this))))
 }
 
 fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let bytes = of(vm, this);
+    let bytes = bytes_in(vm, this);
     let byte = usize::try_from(args::int(args[0])).ok().and_then(|index| bytes.get(index));
     Ok(byte.map_or(Value::NULL, |&byte| Value::Int(i64::from(byte))))
 }
 
 fn decode_to_string(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let Some(text) = charset(vm, args[0]).decode(&of(vm, this)) else {
+    let Some(text) = charset(vm, args[0]).decode(&bytes_in(vm, this)) else {
         let message = format!("Invalid bytes for charset \"{}\".", vm.str(args[0]));
         return Err(Raised::new(ErrorCode::Parse, message));
     };
@@ -88,6 +88,6 @@ fn decode_to_string(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
 }
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let items = of(vm, this).iter().map(|&byte| Value::Int(i64::from(byte))).collect();
+    let items = bytes_in(vm, this).iter().map(|&byte| Value::Int(i64::from(byte))).collect();
     Ok(Value::List(vm.heap.add_list(items)))
 }

@@ -164,7 +164,8 @@ impl Trees {
                 size = match self.bytes(&source) {
                     Some(bytes) => add(source, bytes)?,
                     None => {
-                        let outline = room.encode(&Outline::of(syntax, syntax.root(), interner)).to_vec();
+                        let outline =
+                            room.encode(&Outline::from_ast(syntax, syntax.root(), interner)).to_vec();
                         add(
                             source,
                             &[&length_of(&outline)?[..], &outline, room.encode(syntax.whole())].concat(),
@@ -247,7 +248,7 @@ mod tests {
             let parsed = parse_module(source, &interner);
             assert_eq!(
                 format!("{outline:?}"),
-                format!("{:?}", Outline::of(&parsed.ast, parsed.root, &interner))
+                format!("{:?}", Outline::from_ast(&parsed.ast, parsed.root, &interner))
             );
             let kept = Parsed { ast: (*syntax).clone(), root: syntax.root(), diagnostics: Vec::new() };
             assert_eq!(dump_module(source, &kept, &interner), dump_module(source, &parsed, &interner));

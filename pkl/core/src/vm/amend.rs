@@ -241,7 +241,7 @@ impl<'ir> Vm<'ir> {
             Role::Plain | Role::Same => {
                 matches!(self.object_kind(class)?, ObjectKind::Typed | ObjectKind::Dynamic)
             }
-            Role::View | Role::Prototype | Role::Hollow { .. } => false,
+            Role::View | Role::Prototype | Role::Unfilled { .. } => false,
         })
     }
 

@@ -27,7 +27,7 @@ impl Vm<'_> {
     /// The visible members of an object in order: neither local nor hidden ones.
     pub(crate) fn members_of(&mut self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
         // A `pkl:reflect` mirror gets its slots only when they are needed.
-        if self.heap.object(object).is_hollow() {
+        if self.heap.object(object).is_unfilled() {
             crate::native::reflect::fill(self, object);
         }
         let record = self.heap.object(object);

@@ -420,8 +420,8 @@ impl<'ir> Vm<'ir> {
     #[inline(always)]
     fn find_unstored(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         match receiver {
-            Value::Object(object) if self.heap.object(object).is_hollow() => {
-                crate::native::reflect::property_of_hollow(self, object, name)
+            Value::Object(object) if self.heap.object(object).is_unfilled() => {
+                crate::native::reflect::property_of_unfilled(self, object, name)
             }
             _ => self.find_computed(receiver, name),
         }

@@ -183,7 +183,7 @@ impl<'o> Writer<'o> {
     }
 
     fn value<'a>(&mut self, walk: &mut Walk<'a>, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::of(walk, value)? {
+        match shape::classify(walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Sequence(items) => self.sequence(walk, &items)?,
             Shape::Members(members) => self.members(walk, value, &members)?,

@@ -88,7 +88,7 @@ impl<'a> Writer<'a> {
             self.out.push_str(after);
             return Ok(());
         }
-        match shape::of(&self.walk, value)? {
+        match shape::classify(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Sequence(items) => self.sequence(&items)?,
             Shape::Members(members) => self.members(value, &members)?,

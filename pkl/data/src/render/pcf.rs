@@ -56,7 +56,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
         writer.out.push('\n');
         return Ok(writer.out);
     }
-    let (Tree::Typed(_) | Tree::Dynamic(_), Some(object)) = (value, Object::of(value)) else {
+    let (Tree::Typed(_) | Tree::Dynamic(_), Some(object)) = (value, Object::from_value(value)) else {
         return Err(writer.walk.unsupported_document("a Pcf document", "`Typed` or `Dynamic`", value));
     };
     if writer.members(object, true)? {
@@ -76,7 +76,7 @@ enum Object<'a> {
 
 impl<'a> Object<'a> {
     /// Views a value as an object; `None` for other values and for directives.
-    fn of(value: &'a Tree) -> Option<Self> {
+    fn from_value(value: &'a Tree) -> Option<Self> {
         match value {
             Tree::Listing(items) => Some(Self::Elements(items)),
             Tree::Mapping(entries) => Some(Self::Entries(entries)),
@@ -178,7 +178,7 @@ impl<'a> Writer<'a> {
     /// Writes the text after a member's name: ` { … }` for an object, a directive's text, or ` = value`.
     fn member_value(&mut self, step: Step<'a>, value: &'a Tree) -> Result<(), RenderError> {
         self.walk.enter(step, self.out.len())?;
-        if let Some(object) = Object::of(value) {
+        if let Some(object) = Object::from_value(value) {
             self.out.push(' ');
             self.braces(object)?;
         } else if value.pcf_directive().is_some() {
@@ -209,7 +209,7 @@ impl<'a> Writer<'a> {
 
     /// A value in a place where an expression stands.
     fn expression(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        if let Some(object) = Object::of(value) {
+        if let Some(object) = Object::from_value(value) {
             self.out.push_str("new ");
             return self.braces(object);
         }
@@ -238,7 +238,7 @@ impl<'a> Writer<'a> {
 
     /// Writes a value, omitting `new` before an object, and adding a `PcfRenderDirective`'s text around it.
     fn bare(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        if let Some(object) = Object::of(value) {
+        if let Some(object) = Object::from_value(value) {
             return self.braces(object);
         }
         let Some((before, value, after)) = value.pcf_directive() else {

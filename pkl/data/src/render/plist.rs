@@ -87,7 +87,7 @@ impl<'a> Writer<'a> {
     }
 
     fn value(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::of(&self.walk, value)? {
+        match shape::classify(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Sequence(items) => self.sequence(&items)?,
             Shape::Members(members) => self.members(value, &members)?,

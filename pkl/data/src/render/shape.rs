@@ -54,7 +54,7 @@ pub(super) enum KeyText<'a> {
 /// # Errors
 /// If it is a `Dynamic` with elements and other members.
 #[inline]
-pub(super) fn of<'a>(walk: &Walk<'a>, value: &'a Tree) -> Result<Shape<'a>, RenderError> {
+pub(super) fn classify<'a>(walk: &Walk<'a>, value: &'a Tree) -> Result<Shape<'a>, RenderError> {
     Ok(match value {
         Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => {
             Shape::Sequence(items.iter().collect())

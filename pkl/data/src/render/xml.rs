@@ -207,7 +207,7 @@ impl<'a> Writer<'a> {
 
     /// Writes a value's text or child elements, without tags of its own.
     fn content(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::of(&self.walk, value)? {
+        match shape::classify(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Sequence(items) => self.sequence(&items)?,
             Shape::Members(members) => self.members(value, &members)?,

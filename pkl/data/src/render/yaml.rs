@@ -123,7 +123,7 @@ impl<'a> Writer<'a> {
 
     /// A value at the very beginning: a scalar without the space that goes before it elsewhere.
     fn first(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::of(&self.walk, value)? {
+        match shape::classify(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Scalar => {
                 self.scalar(value, 0)?;
@@ -145,7 +145,7 @@ impl<'a> Writer<'a> {
         indent: usize,
         map_indent: usize,
     ) -> Result<(), RenderError> {
-        match shape::of(&self.walk, value)? {
+        match shape::classify(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
             Shape::Scalar => self.scalar(value, indent)?,
             Shape::Sequence(items) if items.is_empty() => self.out.push_str(" []"),
@@ -165,7 +165,7 @@ impl<'a> Writer<'a> {
     /// A value after a `-`: a collection begins on the same line.
     fn item(&mut self, value: &'a Tree, indent: usize) -> Result<(), RenderError> {
         let width = self.options.indent_width;
-        let shape = shape::of(&self.walk, value)?;
+        let shape = shape::classify(&self.walk, value)?;
         if matches!(shape, Shape::Sequence(_) | Shape::Members(_)) {
             self.push_spaces(width - 1);
         }

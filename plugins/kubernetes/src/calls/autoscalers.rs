@@ -65,7 +65,7 @@ async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure>
             let reaches_zero = spec[kind.minimum].as_u64().unwrap_or(kind.default_minimum) == 0
                 || spec["idleReplicaCount"] == 0;
             !is_terminating(autoscaler)
-                && ScaleTarget::of(autoscaler).is(live)
+                && ScaleTarget::from_autoscaler(autoscaler).is(live)
                 && (reaches_zero || replicas(live) != Some(0))
         };
         // Without permission to list autoscalers, go by the field manager that last set the count.
@@ -161,7 +161,7 @@ async fn workload_of(session: &Session, identity: &Identity) -> Result<Option<Id
         return Ok(None);
     }
     let Some(found) = find(session, identity).await? else { return Ok(None) };
-    let target = ScaleTarget::of(&found.live);
+    let target = ScaleTarget::from_autoscaler(&found.live);
     let workload = Identity {
         of: Type::Custom,
         api_version: target.api_version.to_owned(),

@@ -28,7 +28,7 @@ pub(super) enum Handover {
 impl Handover {
     /// Decides which dependents a deleted object hands over. `desired` has the successor's properties, with `null` for
     /// a value that is not known yet, and is itself `null` if there is no successor.
-    pub(super) fn of(identity: &Identity, prior: &Json, desired: &Json) -> Self {
+    pub(super) fn from_change(identity: &Identity, prior: &Json, desired: &Json) -> Self {
         let names = [("name", &identity.name), ("namespace", &identity.namespace)];
         let is_renamed = names
             .iter()
@@ -78,7 +78,7 @@ pub(crate) async fn delete_replaced(
     prior: &Json,
     desired: &Json,
 ) -> Result<Option<Json>, Failure> {
-    match Handover::of(identity, prior, desired) {
+    match Handover::from_change(identity, prior, desired) {
         Handover::Nothing => {}
         Handover::PodsAndClaims => return delete_with(session, identity, DeleteParams::orphan()).await,
         Handover::Claims => {
@@ -173,7 +173,7 @@ mod tests {
             (set(json!("db2"), "db", "data", "2Gi"), Handover::Nothing),
             (Json::Null, Handover::Nothing),
         ] {
-            assert_eq!(Handover::of(&identity, &prior, &desired), expected, "{desired}");
+            assert_eq!(Handover::from_change(&identity, &prior, &desired), expected, "{desired}");
         }
     }
 }

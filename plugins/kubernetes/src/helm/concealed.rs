@@ -1,8 +1,8 @@
-//! Prepares a live object for a chart's `lookup`: the values that may be secret become stand-ins. No I/O.
+//! Prepares a live object for a chart's `lookup`: the values that may be secret become placeholders. No I/O.
 
 use super::annotations::events;
-use super::generated_values::copies::{Source, stand_in_for};
-use super::situation::{Address, Found};
+use super::generated_values::copies::{Source, placeholder_for};
+use super::render_context::{Address, Found};
 use crate::kinds;
 use crate::object::{is_applied_by_us, is_our_data, is_our_field, items, text};
 use formwork_core_model::{Json, Path, Segment};
@@ -53,7 +53,7 @@ fn annotating_command(object: &Address, arguments: &str) -> String {
 /// Conceals an object. With `shows_contents`, one that is not a Secret stays whole, unless Formwork may have written a
 /// secret into it or into its owner.
 pub(crate) fn conceal(live: &Json, shows_contents: bool) -> Found {
-    let address = Address::of(live);
+    let address = Address::from_object(live);
     let is_applied = is_applied_by_us(live);
     let may_be_ours =
         is_applied || !items(&live["metadata"]["ownerReferences"]).is_empty() || events(live).is_some();
@@ -75,7 +75,7 @@ pub(crate) fn conceal(live: &Json, shows_contents: bool) -> Found {
     let mut sources: Vec<Source> = Vec::new();
     for path in &paths {
         if let Some(Json::String(value)) = path.get_mut(&mut object) {
-            *value = stand_in_for(&address, &path.pointer(), value, &mut sources);
+            *value = placeholder_for(&address, &path.pointer(), value, &mut sources);
         }
     }
     let keys = live["data"].as_object().into_iter().flat_map(serde_json::Map::keys);

@@ -13,21 +13,21 @@ use super::generated_values::{Entry, Nature};
 use super::lookups;
 use super::program::HelmError;
 use super::release::{Renderings, is_referable};
+use super::render_context::{Address, Checks, Derivation, FieldValue, Place, RenderContext};
 use super::runs::{Runs, plain, unless_refused, unwritable};
-use super::situation::{Address, Checks, Derivation, FieldValue, Place, Situation};
 use formwork_core_model::{Json, sha256_hex};
 use serde_json::json;
 
-/// The guesses that follow the stand-ins, if the chart fails with those.
+/// The guesses that follow the placeholders, if the chart fails with those.
 const GUESSES: [&str; 3] = ["1.0.0", "x://x:x@x.x:1/x?x=x,x x", "true"];
 /// The starts of those errors of Helm's YAML parser that quote nothing.
 const SYNTAX_ERRORS: [&str; 5] = ["line ", "did not find ", "could not find ", "found ", "mapping values "];
 
 impl Runs<'_> {
-    /// Renders the chart with the situation's real values.
+    /// Renders the chart with the render context's real values.
     pub(super) fn with_real_values(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
-        let real = &self.situation.real;
-        let seen = self.situation.with(real);
+        let real = &self.render_context.real;
+        let seen = self.render_context.with(real);
         let (mut renderings, warnings) = self.seeing(&seen)?;
         if renderings.untraced.is_some() {
             return Ok((renderings, warnings));
@@ -39,9 +39,9 @@ impl Runs<'_> {
                 && let Some(places) = add_derived(&mut renderings, &plain(&baseline.objects), &seen)
             {
                 let copied: Vec<String> =
-                    renderings.fields.iter().flat_map(|field| field.pattern.stand_ins()).collect();
-                let copied = seen.sources().filter(|source| copied.contains(&source.stand_in()));
-                let sources = self.situation.revealed().map(|(source, _)| source).chain(copied);
+                    renderings.fields.iter().flat_map(|field| field.pattern.placeholders()).collect();
+                let copied = seen.sources().filter(|source| copied.contains(&source.placeholder()));
+                let sources = self.render_context.revealed().map(|(source, _)| source).chain(copied);
                 let derivation = Derivation { guesses, places, sources: sources.cloned().collect() };
                 let derivation = Some(derivation);
                 return Ok((Renderings { derivation, inputs: baseline.inputs, ..renderings }, warnings));
@@ -55,7 +55,7 @@ impl Runs<'_> {
 
     /// Repeats such a rendering without the real values. Its generated and derived fields have no valid values.
     pub(super) fn repeated(&mut self, derivation: &Derivation) -> Result<Renderings, HelmError> {
-        let mut renderings = self.baseline(&derivation.guesses, self.values.stand_in.as_deref())?;
+        let mut renderings = self.baseline(&derivation.guesses, self.values.placeholder.as_deref())?;
         for Place { object, path, is_json, .. } in derivation.places.iter().cloned() {
             if renderings.objects.get(object).and_then(|manifest| path.get(&manifest.object)).is_none() {
                 return Err("it has changed since its last apply".to_owned().into());
@@ -71,24 +71,26 @@ impl Runs<'_> {
         guesses: &[FieldValue],
         other_values: Option<&str>,
     ) -> Result<Renderings, HelmError> {
-        let guessed = self.situation.with(guesses);
-        let situation = Situation { is_open: false, ignores_fail: true, checks: Checks::Off, ..guessed };
-        let answered = lookups::view(self.overlaid(), &situation).map_err(unwritable)?;
+        let guessed = self.render_context.with(guesses);
+        let render_context =
+            RenderContext { is_open: false, ignores_fail: true, checks: Checks::Off, ..guessed };
+        let answered = lookups::view(self.overlaid(), &render_context).map_err(unwritable)?;
         let original = answered.as_ref().map_or(self.overlaid(), View::path);
         let marked = View::new(original, Scope::All).map_err(unwritable)?;
         let chart = marked.prepare(Run::First).map_err(unwritable)?;
         let (definitions, objects) = self.with_definitions(chart)?;
-        let stand_in = other_values.map(|values| self.objects(chart, values)).transpose()?;
+        let placeholder = other_values.map(|values| self.objects(chart, values)).transpose()?;
         let inputs = sha256_hex(json!([self.digest_of_inputs(), plain(&objects)]).to_string().as_bytes());
-        let stand_in = stand_in.as_deref().map(plain);
-        Ok(Renderings { definitions, objects, stand_in, inputs, ..Renderings::default() })
+        let placeholder = placeholder.as_deref().map(plain);
+        Ok(Renderings { definitions, objects, placeholder, inputs, ..Renderings::default() })
     }
 
     /// Whether the address of a `lookup` may be made from a real value, which the release would then record. It is not
     /// if the chart asks for it without the values too, or if the values only choose among addresses that the chart spells.
     pub(super) fn names_real_value(&mut self, address: &Address) -> bool {
-        let situation = Situation { ignores_fail: true, checks: Checks::Off, ..self.situation.clone() };
-        let Ok(Some(view)) = lookups::view(self.overlaid(), &situation) else { return true };
+        let render_context =
+            RenderContext { ignores_fail: true, checks: Checks::Off, ..self.render_context.clone() };
+        let Ok(Some(view)) = lookups::view(self.overlaid(), &render_context) else { return true };
         let failure = self.with_definitions(view.path()).err();
         let blind = failure.and_then(|failure| lookups::unanswered(&failure.message));
         if blind.as_ref() == Some(address) {
@@ -96,8 +98,8 @@ impl Runs<'_> {
         }
         let mut texts = self.texts();
         texts.extend([self.settings.release.clone(), self.settings.namespace.clone()]);
-        for found in situation.found() {
-            let Address { namespace, name, .. } = Address::of(&found.object);
+        for found in render_context.found() {
+            let Address { namespace, name, .. } = Address::from_object(&found.object);
             texts.extend([namespace, name]);
         }
         !is_spelled(address, &texts) || blind.is_some_and(|other| !is_spelled(&other, &texts))
@@ -166,7 +168,7 @@ fn guess(real: &FieldValue, text: &str, texts: &[String]) -> FieldValue {
 }
 
 /// Adds the fields that differ from a baseline, and describes all fields. `None` if no reference can stand for one.
-fn add_derived(renderings: &mut Renderings, baseline: &[Json], seen: &Situation) -> Option<Vec<Place>> {
+fn add_derived(renderings: &mut Renderings, baseline: &[Json], seen: &RenderContext) -> Option<Vec<Place>> {
     let objects = plain(&renderings.objects);
     let fields = &mut renderings.fields;
     let differences = other_differences(&objects, baseline, fields);
@@ -196,17 +198,23 @@ fn add_derived(renderings: &mut Renderings, baseline: &[Json], seen: &Situation)
 
 /// Notes in the entries what they are derived from, and adds one without a field, by which the plugin notices any change
 /// of the values. `watch` has the values that the rendering has read.
-pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &Situation, watch: &Copies) {
-    let Some(derivation) = &situation.derivation else { return };
+pub(super) fn complete(
+    entries: &mut Vec<Entry>,
+    values: &[String],
+    render_context: &RenderContext,
+    watch: &Copies,
+) {
+    let Some(derivation) = &render_context.derivation else { return };
     let mut authorities = Keys::default();
     let (mut revealed, mut digests) = (Vec::<Source>::new(), Vec::new());
-    for (source, value) in situation.revealed() {
+    for (source, value) in render_context.revealed() {
         authorities.add(&String::from_utf8_lossy(&value));
         revealed.push(source.clone());
         digests.push(sha256_hex(&value));
     }
     let issuers = |(entry, value): (&Entry, &String)| {
-        let keys = entry.pattern.as_ref().map(|pattern| Keys::of(pattern, value)).unwrap_or_default();
+        let keys =
+            entry.pattern.as_ref().map(|pattern| Keys::from_pattern(pattern, value)).unwrap_or_default();
         (entry.group, keys.issuers_among(&authorities))
     };
     let signed: Vec<_> = entries.iter().zip(values).map(issuers).collect();
@@ -214,7 +222,7 @@ pub(super) fn complete(entries: &mut Vec<Entry>, values: &[String], situation: &
         // A key belongs to its certificate.
         let is_signed = signed.iter().any(|(group, issuers)| *group == entry.group && !issuers.is_empty());
         let is_literal = entry.pattern.as_ref().is_some_and(Pattern::is_literal);
-        if situation.real.is_empty()
+        if render_context.real.is_empty()
             || !(place.is_derived || is_signed)
             || entry.nature == Nature::Restart && !is_literal
         {
@@ -262,7 +270,7 @@ mod tests {
         let texts = [r#"lookup "v1" "Secret" "" (print .Release.Name "-db")"#, "shop"].map(str::to_owned);
         for (name, expected) in [("shop-db", true), ("", true), ("shop-canary", false), ("sho", false)] {
             let object = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}});
-            assert_eq!(is_spelled(&Address::of(&object), &texts), expected, "{name}");
+            assert_eq!(is_spelled(&Address::from_object(&object), &texts), expected, "{name}");
         }
     }
 }

@@ -1,11 +1,11 @@
-//! The result of a function that reads the characters of a stand-in would not be Helm's. So every call that is not known to
+//! The result of a function that reads the characters of a placeholder would not be Helm's. So every call that is not known to
 //! be harmless is checked, and such an inspection ends the rendering. No I/O.
 
-use super::generated_values::copies::stand_ins_in;
+use super::generated_values::copies::placeholders_in;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// The text with which a checked call fails, before its function and the words that have stand-ins.
+/// The text with which a checked call fails, before its function and the words that have placeholders.
 pub(super) const INSPECTS: &str = "formwork-inspects:";
 
 /// The keywords, and the functions that pass a text on whole, take none, or print a mark. Any other is taken to read
@@ -20,13 +20,13 @@ pub(super) const HARMLESS: &str = "block break continue define else end false if
     set slice squote ternary toJson toPrettyJson toRawJson toString toStrings toToml tuple typeIs typeIsLike typeOf \
     unixEpoch until untilStep uuidv4 values";
 
-/// A chart's need for the real value of a stand-in.
+/// A chart's need for the real value of a placeholder.
 #[derive(Clone)]
 pub(crate) struct Inspection {
     /// The function or the field that needs it, as messages name that.
     pub(crate) purpose: String,
     /// Empty if it is not known which.
-    pub(crate) stand_ins: Vec<String>,
+    pub(crate) placeholders: Vec<String>,
 }
 
 impl Inspection {
@@ -36,7 +36,7 @@ impl Inspection {
         let (function, encoded) = report.split_once(':')?;
         Some(Self {
             purpose: format!("`{function}`"),
-            stand_ins: stand_ins_in(&String::from_utf8_lossy(&STANDARD.decode(encoded).ok()?)),
+            placeholders: placeholders_in(&String::from_utf8_lossy(&STANDARD.decode(encoded).ok()?)),
         })
     }
 }

@@ -1,13 +1,13 @@
-{{- /* The checks of the calls that inspections.rs does not list. copies.rs describes the signs within a stand-in. */ -}}
+{{- /* The checks of the calls that inspections.rs does not list. copies.rs describes the signs within a placeholder. */ -}}
 
-{{- /* The words of a text that have stand-ins. One within the mark of a hash is not in the real hash. */ -}}
+{{- /* The words of a text that have placeholders. One within the mark of a hash is not in the real hash. */ -}}
 {{- define "formwork.words" }}
-  {{- if <HAS_STAND_IN> }}
-    {{- range regexFindAll `\S+` (regexReplaceAll `FWMARK.*?FWEND` . "") -1 }}{{ if <HAS_STAND_IN> }}{{ . }} {{ end }}{{ end }}
+  {{- if <HAS_PLACEHOLDER> }}
+    {{- range regexFindAll `\S+` (regexReplaceAll `FWMARK.*?FWEND` . "") -1 }}{{ if <HAS_PLACEHOLDER> }}{{ . }} {{ end }}{{ end }}
   {{- end }}
 {{- end }}
 
-{{- /* Ends the rendering if a text has a stand-in. The arguments are a function's name and that text. */ -}}
+{{- /* Ends the rendering if a text has a placeholder. The arguments are a function's name and that text. */ -}}
 {{- define "formwork.report" }}
   {{- $words := include "formwork.words" (last .) }}
   {{- if and $words <IS_CHECKED> }}{{ print "<INSPECTS>" (first .) ":" (b64enc $words) ";" | fail }}{{ end }}
@@ -33,7 +33,7 @@
   {{- $key }}
 {{- end }}
 
-{{- /* Whether a call treats a stand-in as it would treat any value of its shape. Gets the function's name and arguments. */ -}}
+{{- /* Whether a call treats a placeholder as it would treat any value of its shape. Gets the function's name and arguments. */ -}}
 {{- define "formwork.isExact" }}
   {{- $name := first . }}
   {{- $first := toString (index . 1) }}

@@ -4,7 +4,7 @@ use super::generated_values::calls::{Run, Scope};
 use super::generated_values::copies::SPELLINGS;
 use super::generated_values::view::View;
 use super::inspections::INSPECTS;
-use super::situation::{Address, Answer, Checks, Situation};
+use super::render_context::{Address, Answer, Checks, RenderContext};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::Json;
@@ -13,37 +13,37 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
-/// The stand-ins of `lookup` and of the functions that take its results.
-pub(super) const STAND_INS: &str = include_str!("lookups.tpl");
+/// The placeholders of `lookup` and of the functions that take its results.
+pub(super) const PLACEHOLDERS: &str = include_str!("lookups.tpl");
 /// The text with which a `lookup` without an answer fails, before its arguments.
 const UNANSWERED: &str = "formwork-looks-up:";
 
-/// The view in which `lookup` finds a situation's objects; `None` if the chart needs none.
-pub(super) fn view(chart: &Path, situation: &Situation) -> io::Result<Option<View>> {
-    let finds_nothing = situation.answers.iter().all(|answer| result(answer) == json!({}));
-    if finds_nothing && !situation.is_open && !situation.ignores_fail {
+/// The view in which `lookup` finds a render context's objects; `None` if the chart needs none.
+pub(super) fn view(chart: &Path, render_context: &RenderContext) -> io::Result<Option<View>> {
+    let finds_nothing = render_context.answers.iter().all(|answer| result(answer) == json!({}));
+    if finds_nothing && !render_context.is_open && !render_context.ignores_fail {
         return Ok(None);
     }
     let mut table = String::new();
-    for answer in &situation.answers {
+    for answer in &render_context.answers {
         let Address { api_version, kind, namespace, name } = &answer.address;
         let key = STANDARD.encode(format!("{api_version}\n{kind}\n{namespace}\n{name}"));
         let found = literal(&result(answer));
         _ = write!(table, "{{{{ else if eq $address `{key}` }}}}{{{{ $found = {found} }}}}");
     }
-    let has_stand_ins = situation.sources().next().is_some();
-    let view = View::new(chart, Scope::Lookups { with_fail: situation.ignores_fail, has_stand_ins })?;
+    let has_placeholders = render_context.sources().next().is_some();
+    let view = View::new(chart, Scope::Lookups { with_fail: render_context.ignores_fail, has_placeholders })?;
     // Helm would compile a regular expression again for each call.
     let searches: Vec<String> = SPELLINGS.iter().map(|text| format!("(contains `{text}` .)")).collect();
-    let stand_ins = view
-        .stand_ins(Run::First)
-        .replace("<IS_OPEN>", &situation.is_open.to_string())
+    let placeholders = view
+        .placeholders(Run::First)
+        .replace("<IS_OPEN>", &render_context.is_open.to_string())
         .replace("<UNANSWERED>", UNANSWERED)
         .replace("<INSPECTS>", INSPECTS)
-        .replace("<IS_CHECKED>", &(situation.checks == Checks::On).to_string())
-        .replace("<HAS_STAND_IN>", &format!("or {}", searches.join(" ")))
+        .replace("<IS_CHECKED>", &(render_context.checks == Checks::On).to_string())
+        .replace("<HAS_PLACEHOLDER>", &format!("or {}", searches.join(" ")))
         .replace("<ANSWERS>", &table);
-    view.define(stand_ins)?;
+    view.define(placeholders)?;
     Ok(Some(view))
 }
 

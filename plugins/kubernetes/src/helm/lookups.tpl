@@ -1,5 +1,5 @@
 {{- /*
-The stand-in of `lookup`, and of the functions that would hide the stand-in of a looked-up value. Those print a mark with
+The placeholder of `lookup`, and of the functions that would hide the placeholder of a looked-up value. Those print a mark with
 their argument, from which copies.rs computes the result.
 */ -}}
 

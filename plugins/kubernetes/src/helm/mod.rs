@@ -11,7 +11,7 @@
 //! | `planned/` | the hooks that a plan names |
 //! | `generated_values/` | random values and timestamps |
 //! | `needs.rs`, `overlay.rs`, `whole_version.rs` | whether a chart reads `.Capabilities`, and the template that sets them |
-//! | `situation.rs`, `lookups.rs`, `concealed.rs` | a chart's revision, and the objects that its `lookup` finds |
+//! | `render_context.rs`, `lookups.rs`, `concealed.rs` | a chart's revision, and the objects that its `lookup` finds |
 //! | `inspections.rs`, `derived.rs` | the calls that need a looked-up value itself, and the rendering with that |
 //! | `texts.rs` | the texts of a chart's files |
 
@@ -28,10 +28,10 @@ pub(crate) mod phase;
 pub(crate) mod planned;
 mod program;
 mod release;
+pub(crate) mod render_context;
 mod renderer;
 mod runs;
 mod settings;
-pub(crate) mod situation;
 mod store;
 mod texts;
 mod values;
@@ -39,8 +39,8 @@ mod whole_version;
 
 pub use planned::{hooks as step_hooks, restore_group};
 pub use program::{Helm, HelmError};
+pub use render_context::{Outcome, RenderContext};
 pub use renderer::{Charts, Pins};
-pub use situation::{Outcome, Situation};
 pub use store::{Pin, Remote, Store};
 
 /// The Pkl modules: each one's path in the package, and its text.

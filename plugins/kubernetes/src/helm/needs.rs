@@ -2,8 +2,8 @@
 
 use super::lookups::calls_lookup;
 use super::release::Crds;
+use super::render_context::ReleaseName;
 use super::settings::Settings;
-use super::situation::ReleaseName;
 use super::texts::{Texts, is_definition};
 use crate::sources::cluster::Needs;
 use crate::sources::release::ReleaseNeeds;
@@ -11,7 +11,7 @@ use std::path::Path;
 
 /// Finds which facts about the cluster a chart may read, by searching its texts. `tpl` runs any string as a template,
 /// so the values are searched too. A false match costs a request to the cluster, and changes nothing.
-pub(super) fn of(chart: &Path, settings: Settings, values: String) -> Needs {
+pub(super) fn find(chart: &Path, settings: Settings, values: String) -> Needs {
     let all = Texts::read(chart);
     let is_partial = all.is_partial();
     let mut needs =

@@ -31,7 +31,7 @@ pub(crate) struct Spec {
     /// A digest of everything that the chart rendered. The upgrade hooks run when it changes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) revision: String,
-    /// In the first phase, the [situation](super::situation::Recorded) that the chart was rendered in.
+    /// In the first phase, the [render context](super::render_context::Recorded) that the chart was rendered in.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) rendering: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -14,7 +14,7 @@ use super::generated_values::{
 };
 use super::inspections::Inspection;
 use super::phase::{self, Spec, Stage, described};
-use super::situation::{Address, Derivation, Digests, Outcome, Situation};
+use super::render_context::{Address, Derivation, Digests, Outcome, RenderContext};
 use crate::manifests::{FileLine, Manifest};
 use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
@@ -70,7 +70,7 @@ pub(super) struct Release {
     pub(super) regenerate: BTreeMap<String, String>,
     /// A digest of the chart's values.
     pub(super) values: String,
-    pub(super) situation: Situation,
+    pub(super) render_context: RenderContext,
 }
 
 /// The output of Helm, without the hooks that never run.
@@ -82,8 +82,8 @@ pub(super) struct Renderings {
     pub(super) objects: Vec<Manifest>,
     /// Their generated fields.
     pub(super) fields: Vec<Field>,
-    /// The same objects from a rendering with stand-ins for the secret values, if there are any.
-    pub(super) stand_in: Option<Vec<Json>>,
+    /// The same objects from a rendering with placeholders for the secret values, if there are any.
+    pub(super) placeholder: Option<Vec<Json>>,
     /// A field that is made from looked-up values in a way that the plugin cannot repeat.
     pub(super) untraced: Option<Inspection>,
     /// The objects as they are rendered without chance, unless they are the same.
@@ -110,17 +110,18 @@ pub(super) fn declare(
     check_keepable(fields, &renderings.objects)?;
     let mut digests = digests_of(release, &stable, renderings);
     let values: Vec<String> = fields.iter().map(|field| field.value(&plain).unwrap_or_default()).collect();
-    let mut addresses: Vec<Address> = plain.iter().map(Address::of).collect();
+    let mut addresses: Vec<Address> = plain.iter().map(Address::from_object).collect();
     for address in addresses.iter_mut().filter(|address| address.namespace.is_empty()) {
         address.namespace.clone_from(&release.namespace);
     }
-    addresses.extend(renderings.definitions.iter().map(|definition| Address::of(&definition.object)));
+    addresses
+        .extend(renderings.definitions.iter().map(|definition| Address::from_object(&definition.object)));
     let entries = entries_of(release, &digests, renderings, &values, &stable, &addresses)?;
     digests.patterns = digest_of_patterns(&entries);
     for (at, field) in fields.iter().enumerate() {
         let keeps_edit = match &renderings.derivation {
             Some(derivation) => derivation.places[at].keeps_edit,
-            None => release.situation.keeps_edit(&plain[field.object], &field.path),
+            None => release.render_context.keeps_edit(&plain[field.object], &field.path),
         };
         if keeps_edit && let [member, key] = &entries[at].path[..] {
             let path = format!("{member}[\"{key}\"]");
@@ -128,8 +129,8 @@ pub(super) fn declare(
         }
     }
     let generated = refer_to_generated(release, &entries, fields, &values, &stable, &mut objects);
-    if let Some(stand_in) = &renderings.stand_in {
-        mark_derived_secrets(&stable, &blanked(stand_in, fields), &mut objects)?;
+    if let Some(placeholder) = &renderings.placeholder {
+        mark_derived_secrets(&stable, &blanked(placeholder, fields), &mut objects)?;
     }
 
     // A takeover from Helm is checked against the objects that are not hooks.
@@ -166,7 +167,7 @@ fn digests_of(release: &Release, stable: &[Json], renderings: &Renderings) -> Di
         Some(_) => json!(renderings.inputs),
         None => renderings.fields.iter().map(|field| json!(field.pattern)).collect(),
     };
-    let upgrades = release.situation.upgrades;
+    let upgrades = release.render_context.upgrades;
     let fingerprint = digest(json!([rendered, patterns, release.chart, release.values, upgrades]));
     let revision = if upgrades > 0 { fingerprint.clone() } else { rendered.clone() };
     let chart = release.chart.clone();
@@ -288,7 +289,7 @@ fn phase(
         only_definitions,
         revision: digests.revision.clone(),
         rendering: if stage == Stage::Before {
-            release.situation.record(&digests.fingerprint)
+            release.render_context.record(&digests.fingerprint)
         } else {
             String::new()
         },
@@ -343,7 +344,7 @@ fn entries_of(
     stable: &[Json],
     addresses: &[Address],
 ) -> Result<Vec<Entry>, String> {
-    let Release { namespace, regenerate, situation, .. } = release;
+    let Release { namespace, regenerate, render_context, .. } = release;
     let templates: Vec<&str> =
         renderings.objects.iter().map(|manifest| manifest.place.file.as_str()).collect();
     let has_upgrade_hooks =
@@ -355,13 +356,13 @@ fn entries_of(
         namespace,
         regenerate,
         revision: has_upgrade_hooks.then_some(digests.revision.as_str()),
-        sources: situation.sources().map(|source| (source.stand_in(), source)).collect(),
+        sources: render_context.sources().map(|source| (source.placeholder(), source)).collect(),
         fingerprint: &digests.fingerprint,
     };
     let mut entries = entries(&renderings.fields, values, &context);
     if let Some(derivation) = &renderings.derivation {
         let watch = Copies::new(&digests.fingerprint, derivation.sources.clone(), addresses);
-        derived::complete(&mut entries, values, situation, &watch);
+        derived::complete(&mut entries, values, render_context, &watch);
     }
     let is_known =
         |name: &String| entries.iter().any(|entry| request_names(&entry.name, &entry.path).contains(name));
@@ -394,7 +395,7 @@ fn refer_to_generated(
     };
     // The values that this rendering has generated, and their patterns. The plugin chooses between these and the
     // stored values.
-    let held = Held::of(stable).into_text();
+    let held = Held::from_objects(stable).into_text();
     let mut drawn = BTreeMap::from([(HELD, held.as_str())]);
     let mut patterns = BTreeMap::new();
     for ((field, value), entry) in fields.iter().zip(values).zip(entries) {
@@ -408,7 +409,7 @@ fn refer_to_generated(
     }
     // Plans show these keys, so they must not depend on the patterns, which may have secrets.
     let mut needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
-    let Situation { upgrades, derivation, real, .. } = &release.situation;
+    let RenderContext { upgrades, derivation, real, .. } = &release.render_context;
     if derivation.is_some() {
         drawn.insert(WATCH, WATCH);
         // A repetition knows the keys of the entries, but not their groups.
@@ -454,13 +455,17 @@ fn refer_to_generated(
 
 /// Makes a secret of each value that changes with the secret values. Both renderings are without their generated
 /// fields.
-fn mark_derived_secrets(stable: &[Json], stand_in: &[Json], objects: &mut [Document]) -> Result<(), String> {
-    if stand_in.len() != stable.len() {
+fn mark_derived_secrets(
+    stable: &[Json],
+    placeholder: &[Json],
+    objects: &mut [Document],
+) -> Result<(), String> {
+    if placeholder.len() != stable.len() {
         return Err(
             "a secret in `values` decides which objects there are, so it cannot be kept secret".to_owned()
         );
     }
-    for (at, path) in differences(stable, stand_in) {
+    for (at, path) in differences(stable, placeholder) {
         let is_name = [["metadata", "name"], ["metadata", "namespace"]].map(Path::of).contains(&path);
         if is_name || path.is_root() {
             return Err(format!(
@@ -478,14 +483,14 @@ fn mark_derived_secrets(stable: &[Json], stand_in: &[Json], objects: &mut [Docum
 mod tests {
     use super::*;
 
-    fn arranged(render: impl Fn(&str) -> String, stand_in: bool) -> Result<Vec<Document>, String> {
+    fn arranged(render: impl Fn(&str) -> String, placeholder: bool) -> Result<Vec<Document>, String> {
         let read = |seed: &str| crate::manifests::read("t.yaml", &render(seed)).unwrap();
         let plain =
             |seed: &str| -> Vec<Json> { read(seed).into_iter().map(|manifest| manifest.object).collect() };
         let renderings = Renderings {
             objects: read("first1"),
-            fields: if stand_in { Vec::new() } else { Field::all(&plain("zzzzzz"), &plain("kkkkkk")) },
-            stand_in: stand_in.then(|| plain("other2")),
+            fields: if placeholder { Vec::new() } else { Field::all(&plain("zzzzzz"), &plain("kkkkkk")) },
+            placeholder: placeholder.then(|| plain("other2")),
             ..Renderings::default()
         };
         let release = Release { name: "r".to_owned(), namespace: "shop".to_owned(), ..Release::default() };

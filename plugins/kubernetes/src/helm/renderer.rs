@@ -4,9 +4,9 @@ use super::inspections::Inspection;
 use super::overlay::Overlay;
 use super::program::{HelmError, OutputReader};
 use super::release::{Release, declare, gather_hooks, protected_hook};
+use super::render_context::{Outcome, RenderContext};
 use super::runs::Runs;
 use super::settings::{Origin, Settings};
-use super::situation::{Outcome, Situation};
 use super::store::{Pin, Remote, Store};
 use super::values::Values;
 use super::{derived, lookups, metadata};
@@ -42,27 +42,27 @@ pub struct Charts {
 impl Renderer for Charts {
     /// Renders the chart for a new cluster of the target's version.
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
-        self.render_for(request, &Capabilities::assumed(request.minor), &Situation::default())
+        self.render_for(request, &Capabilities::assumed(request.minor), &RenderContext::default())
     }
 
     /// Searches the chart's files and values for uses of the cluster's version and APIs.
     fn needs(&self, request: &Request<'_>) -> Result<Needs, Vec<Diagnostic>> {
-        let settings = Settings::of(request).map_err(|error| vec![error])?;
+        let settings = Settings::from_request(request).map_err(|error| vec![error])?;
         let values = request.settings.at(&Path::of(["values"])).unwrap_or_default();
         // Invalid values are reported by the rendering, before anything is downloaded.
-        let Ok(values) = Values::of(&values) else { return Ok(Needs::default()) };
+        let Ok(values) = Values::from_expr(&values) else { return Ok(Needs::default()) };
         let (path, _) =
             self.locate(&settings).map_err(|failure| vec![*diagnostic("chart", request.label, failure)])?;
-        Ok(super::needs::of(&path, settings, values.real))
+        Ok(super::needs::find(&path, settings, values.real))
     }
 
     fn render_for(
         &self,
         request: &Request<'_>,
         capabilities: &Capabilities,
-        situation: &Situation,
+        render_context: &RenderContext,
     ) -> Result<Rendered, Vec<Diagnostic>> {
-        self.rendered(request, capabilities, situation).map_err(|error| vec![*error])
+        self.rendered(request, capabilities, render_context).map_err(|error| vec![*error])
     }
 
     fn is_chart(&self) -> bool {
@@ -93,24 +93,24 @@ impl Charts {
         &self,
         request: &Request<'_>,
         capabilities: &Capabilities,
-        situation: &Situation,
+        render_context: &RenderContext,
     ) -> Result<Rendered, Box<Diagnostic>> {
-        let settings = Settings::of(request)?;
+        let settings = Settings::from_request(request)?;
         let label = request.label;
         let values = request
             .settings
             .at(&Path::of(["values"]))
             .unwrap_or_else(formwork_core_model::Expr::empty_object);
-        let values = Values::of(&values).map_err(|reason| {
+        let values = Values::from_expr(&values).map_err(|reason| {
             let hint = "use a lookup, set the field with a rule, or put the value into a Secret that the chart can name";
             diagnostic("values", label, HelmError::from(reason).hint(hint))
         })?;
         let values = values.with_secret_settings(request.secret_settings);
         let (path, chart) = self.locate(&settings).map_err(|failure| diagnostic("chart", label, failure))?;
         // Helm adds API versions of its own, and has only the revision 1. One more template corrects both.
-        let needs_overlay = capabilities.is_exact || situation.upgrades > 0;
+        let needs_overlay = capabilities.is_exact || render_context.upgrades > 0;
         let overlay =
-            needs_overlay.then(|| Overlay::new(&path, capabilities, situation.upgrades + 1)).transpose();
+            needs_overlay.then(|| Overlay::new(&path, capabilities, render_context.upgrades + 1)).transpose();
         let overlay = overlay.map_err(|failure| diagnostic("chart", label, failure))?;
         let mut runs = Runs {
             helm: &self.store.helm,
@@ -118,7 +118,7 @@ impl Charts {
             overlay: overlay.as_ref(),
             settings: &settings,
             capabilities,
-            situation,
+            render_context,
             values: &values,
             reader: OutputReader::default(),
             is_in_doubt: false,
@@ -126,7 +126,7 @@ impl Charts {
         // Helm's messages may quote secret values.
         let failed = |failure: HelmError| {
             let mut message = values.secrets.redact(&failure.message).into_owned();
-            if situation.is_open || !situation.answers.is_empty() {
+            if render_context.is_open || !render_context.answers.is_empty() {
                 message = lookups::as_written(&message);
             }
             diagnostic("", label, HelmError { message, ..failure })
@@ -136,7 +136,7 @@ impl Charts {
             Ok((renderings, _)) => (None, renderings.untraced.clone()),
             Err(failure) => (lookups::unanswered(&failure.message), Inspection::reported(&failure.message)),
         };
-        let has_real_values = !situation.real.is_empty();
+        let has_real_values = !render_context.real.is_empty();
         if let Some(address) = unanswered.as_ref().filter(|_| has_real_values)
             && runs.names_real_value(address)
         {
@@ -150,7 +150,7 @@ impl Charts {
             .and_then(|failure| lookups::place(&failure.message))
             .unwrap_or_default();
         let outcome = Outcome { unanswered, asked_at, inspection, ..Outcome::default() };
-        if situation.is_open && outcome.is_question() {
+        if render_context.is_open && outcome.is_question() {
             return Ok(Rendered { outcome, ..Rendered::default() });
         }
         if let Some(Inspection { purpose, .. }) = outcome.inspection {
@@ -168,7 +168,10 @@ impl Charts {
         })?;
         let release = Release {
             values: values.digest(&settings.values_files),
-            situation: Situation { derivation: renderings.derivation.clone(), ..situation.clone() },
+            render_context: RenderContext {
+                derivation: renderings.derivation.clone(),
+                ..render_context.clone()
+            },
             name: settings.release,
             namespace: settings.namespace,
             stack: request.stack.to_owned(),

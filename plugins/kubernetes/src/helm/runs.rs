@@ -1,6 +1,6 @@
 //! Runs `helm template` several times, to find which fields of a chart are generated and which depend on secrets.
 //!
-//! Some runs use stand-ins: fixed values in place of random and time-dependent functions, or in place of secrets. A
+//! Some runs use placeholders: fixed values in place of random and time-dependent functions, or in place of secrets. A
 //! field that differs between two runs depends on what was replaced.
 
 use super::annotations::{RUNNING, events, runs_at};
@@ -14,8 +14,8 @@ use super::overlay::Overlay;
 use super::phase::described;
 use super::program::{Helm, HelmError, OutputReader};
 use super::release::Renderings;
+use super::render_context::RenderContext;
 use super::settings::Settings;
-use super::situation::Situation;
 use super::texts::{Texts, is_definition};
 use super::values::Values;
 use crate::capabilities::Capabilities;
@@ -38,29 +38,29 @@ pub(super) struct Runs<'a> {
     pub(super) overlay: Option<&'a Overlay>,
     pub(super) settings: &'a Settings,
     pub(super) capabilities: &'a Capabilities,
-    pub(super) situation: &'a Situation,
+    pub(super) render_context: &'a RenderContext,
     pub(super) values: &'a Values,
     pub(super) reader: OutputReader,
-    /// Whether the chart calls a function whose result may equal its stand-in by chance.
+    /// Whether the chart calls a function whose result may equal its placeholder by chance.
     pub(super) is_in_doubt: bool,
 }
 
-/// The findings of the runs with stand-ins.
+/// The findings of the runs with placeholders.
 #[derive(Default)]
 struct Findings {
     fields: Vec<Field>,
-    /// The objects with the first stand-ins, unless they equal the real ones.
+    /// The objects with the first placeholders, unless they equal the real ones.
     expected: Option<Vec<Json>>,
 }
 
 impl<'a> Runs<'a> {
     /// Renders the chart as often as it takes, and returns the warnings too.
     pub(super) fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
-        let situation = self.situation;
-        match &situation.derivation {
-            _ if !situation.real.is_empty() => self.with_real_values(),
+        let render_context = self.render_context;
+        match &render_context.derivation {
+            _ if !render_context.real.is_empty() => self.with_real_values(),
             Some(derivation) => Ok((self.repeated(derivation)?, Vec::new())),
-            None => self.seeing(situation),
+            None => self.seeing(render_context),
         }
     }
 
@@ -76,43 +76,43 @@ impl<'a> Runs<'a> {
         Ok((definitions, self.running(objects)))
     }
 
-    /// [`Self::renderings`] with the answers of a situation.
-    pub(super) fn seeing(&mut self, seen: &Situation) -> Result<(Renderings, Vec<String>), HelmError> {
+    /// [`Self::renderings`] with the answers of a render context.
+    pub(super) fn seeing(&mut self, seen: &RenderContext) -> Result<(Renderings, Vec<String>), HelmError> {
         let values = self.values;
         let answered = lookups::view(self.overlaid(), seen).map_err(unwritable)?;
         let original = answered.as_ref().map_or(self.overlaid(), View::path);
         // 1. Render the chart as it is.
         let (definitions, mut objects) = self.with_definitions(original)?;
-        // 2. Render it with stand-ins for its random and time-dependent functions, to find the generated fields.
+        // 2. Render it with placeholders for its random and time-dependent functions, to find the generated fields.
         let marked = View::new(original, Scope::All).map_err(unwritable)?;
-        let found = self.with_stand_ins(&marked, &objects)?;
-        let has_stand_ins = found.is_some();
+        let found = self.with_placeholders(&marked, &objects)?;
+        let has_placeholders = found.is_some();
         let Findings { mut fields, expected } = found.unwrap_or_default();
         let mut warnings = Vec::new();
-        // Whether objects equal those of the first stand-ins, apart from the generated fields.
+        // Whether objects equal those of the first placeholders, apart from the generated fields.
         let is_expected = |objects: &Objects, fields: &[Field]| {
             let objects = plain(objects);
             expected.as_ref().is_some_and(|expected| {
                 expected.len() == objects.len() && other_differences(expected, &objects, fields).is_empty()
             })
         };
-        let generates_nothing = has_stand_ins && expected.is_none();
+        let generates_nothing = has_placeholders && expected.is_none();
         let is_explained =
             generates_nothing || is_expected(&objects, &fields) && all_match(&fields, &plain(&objects));
         // 3. Other differences may come from the order of a map's members, so later runs use a view that fixes it.
         let mut sorted = None;
-        if has_stand_ins && (!is_explained || values.stand_in.is_some()) {
+        if has_placeholders && (!is_explained || values.placeholder.is_some()) {
             sorted = Some(View::new(original, Scope::Order).map_err(unwritable)?);
         }
         let real =
             sorted.as_ref().map_or(Ok(original), |view| view.prepare(Run::First)).map_err(unwritable)?;
-        if has_stand_ins && !is_explained {
+        if has_placeholders && !is_explained {
             objects = self.objects(real, &values.real)?;
         }
         // 4. If differences remain, two real renderings show which fields vary.
         if !is_explained && !is_expected(&objects, &fields) {
             let own = plain(&objects);
-            // With the stand-ins the chart has rendered other objects or fields, so their findings are discarded.
+            // With the placeholders the chart has rendered other objects or fields, so their findings are discarded.
             if expected.as_ref().is_some_and(|expected| expected.len() != own.len())
                 || fields.iter().any(|field| field.value(&own).is_none())
             {
@@ -131,26 +131,26 @@ impl<'a> Runs<'a> {
         add_pinned(&objects, &mut fields, &seen.pinned);
         let mut renderings =
             Renderings { definitions, objects, fields, untraced, expected, ..Renderings::default() };
-        // 6. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
-        if let Some(stand_in) = &values.stand_in {
-            let objects = self.objects(real, stand_in).map_err(|_| {
+        // 6. Render it with placeholders for the secret values, to find the fields that depend on secrets.
+        if let Some(placeholder) = &values.placeholder {
+            let objects = self.objects(real, placeholder).map_err(|_| {
                 let reason = "it renders only with the real secrets in `values`, so they cannot be protected";
                 HelmError::from(reason.to_owned())
                     .hint("put the secret into a Secret that the chart can name")
             })?;
-            renderings.stand_in = Some(plain(&objects));
+            renderings.placeholder = Some(plain(&objects));
         }
         Ok((renderings, warnings))
     }
 
-    /// Compares the real objects with those of the stand-ins. `None` if the chart does not render with them.
-    fn with_stand_ins(&mut self, view: &View, real: &[Manifest]) -> Result<Option<Findings>, HelmError> {
+    /// Compares the real objects with those of the placeholders. `None` if the chart does not render with them.
+    fn with_placeholders(&mut self, view: &View, real: &[Manifest]) -> Result<Option<Findings>, HelmError> {
         let is_real = |objects: &Objects| objects.iter().map(object_of).eq(real.iter().map(object_of));
         let Some(first) = self.with_first(view)? else { return Ok(None) };
         let mut findings = Findings::default();
         if self.is_in_doubt || !is_real(&first) {
             let values = self.values;
-            // The generated fields are those that differ between the first and the second stand-ins.
+            // The generated fields are those that differ between the first and the second placeholders.
             let second = self.objects(view.prepare(Run::Second).map_err(unwritable)?, &values.real);
             let Some(second) = unless_refused(second)?.filter(|second| second.len() == first.len()) else {
                 return Ok(None);
@@ -162,11 +162,11 @@ impl<'a> Runs<'a> {
         Ok(Some(findings))
     }
 
-    /// The objects with the first stand-ins; `None` if the chart fails.
+    /// The objects with the first placeholders; `None` if the chart fails.
     fn with_first(&mut self, view: &View) -> Result<Option<Objects>, HelmError> {
         let values = self.values;
         if !self.is_in_doubt {
-            // The probe fails with `DOUBT` if the chart calls a function whose result may equal its stand-in by chance.
+            // The probe fails with `DOUBT` if the chart calls a function whose result may equal its placeholder by chance.
             match self.objects(view.prepare(Run::Probe).map_err(unwritable)?, &values.real) {
                 Err(failure) if failure.message.contains(DOUBT) => self.is_in_doubt = true,
                 outcome => return unless_refused(outcome),
@@ -175,7 +175,7 @@ impl<'a> Runs<'a> {
         unless_refused(self.objects(view.prepare(Run::First).map_err(unwritable)?, &values.real))
     }
 
-    /// Adds the fields that differ between two real renderings although no stand-in shows why, and returns the warning
+    /// Adds the fields that differ between two real renderings although no placeholder shows why, and returns the warning
     /// about them. They may depend on any input.
     fn add_unexplained(
         &self,
@@ -233,7 +233,7 @@ impl<'a> Runs<'a> {
     fn all(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Vec<Manifest>, HelmError> {
         let mut arguments = self.settings.arguments(chart, self.capabilities);
         arguments.extend(flag.map(Into::into));
-        if self.situation.upgrades > 0 && !self.situation.hides_upgrade {
+        if self.render_context.upgrades > 0 && !self.render_context.hides_upgrade {
             arguments.push("--is-upgrade".into());
         }
         let mut output = self.values.run(self.helm, &arguments, values)?;

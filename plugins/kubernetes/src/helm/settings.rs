@@ -59,7 +59,7 @@ fn setting<T: DeserializeOwned + Default>(request: &Request<'_>, name: &str) -> 
 
 impl Settings {
     /// Reads and checks the settings. The release is named after the chart's label unless `releaseName` is set.
-    pub(super) fn of(request: &Request<'_>) -> Result<Self, Diagnostic> {
+    pub(super) fn from_request(request: &Request<'_>) -> Result<Self, Diagnostic> {
         let named: Option<String> = setting(request, "releaseName")?;
         let release = named.clone().unwrap_or_else(|| request.label.to_owned());
         if !is_release_name(&release) {
@@ -187,7 +187,7 @@ mod tests {
                 command: "apply",
                 target_config: None,
             };
-            let Err(refusal) = Settings::of(&request) else { panic!("`{name}` was accepted") };
+            let Err(refusal) = Settings::from_request(&request) else { panic!("`{name}` was accepted") };
             assert!(refusal.message.starts_with(&format!("`{name}` cannot contain a secret")), "{refusal:?}");
             let shown = format!("{refusal:?}");
             assert!(shown.contains(advice) && !shown.contains("canary"), "{shown}");

@@ -14,16 +14,16 @@ const LARGE: u64 = 1_000_000;
 pub(super) struct Values {
     pub(super) real: String,
     /// The same with other secrets of the same shape; `None` if there are no secrets.
-    pub(super) stand_in: Option<String>,
-    /// Knows the secrets and their stand-ins, which Helm's messages can quote.
+    pub(super) placeholder: Option<String>,
+    /// Knows the secrets and their placeholders, which Helm's messages can quote.
     pub(super) secrets: Redactor,
     /// The paths of the secrets.
     secret_paths: Vec<Path>,
 }
 
 impl Values {
-    /// Serialises the values twice: with their real secrets, and with stand-ins. Fails if they have a reference.
-    pub(super) fn of(values: &Expr) -> Result<Self, String> {
+    /// Serialises the values twice: with their real secrets, and with placeholders. Fails if they have a reference.
+    pub(super) fn from_expr(values: &Expr) -> Result<Self, String> {
         let mut secrets = Redactor::new();
         let real = text(&plain(values, &Path::of(["values"]), &mut Json::clone)?);
         let mut conceal = |secret: &Json| {
@@ -32,12 +32,12 @@ impl Values {
             secrets.add_json(&other);
             other
         };
-        let stand_in =
+        let placeholder =
             Some(text(&plain(values, &Path::root(), &mut conceal)?)).filter(|other| *other != real);
         // Every leaf is a secret here, since `plain` has rejected the other kinds.
         let mut secret_paths = Vec::new();
         values.for_each_leaf(&mut |path, _| secret_paths.push(path.clone()));
-        Ok(Self { real, stand_in, secrets, secret_paths })
+        Ok(Self { real, placeholder, secrets, secret_paths })
     }
 
     /// Keeps off the command line the parts of a chart's settings that depend on a secret variable.
@@ -184,20 +184,21 @@ mod tests {
         let mut declared = Expr::from(plain.clone());
         declared.replace_plain(&Path::of(["pin"]), |pin| ExprLeaf::Secret(Secret::new(pin)));
         let mut arguments = Vec::new();
-        Values::of(&declared).unwrap().add_large_integers(&plain, &Path::root(), "", &mut arguments);
+        Values::from_expr(&declared).unwrap().add_large_integers(&plain, &Path::root(), "", &mut arguments);
         assert_eq!(arguments, [r"--set=a\.b[1].c=-1000000"]);
     }
 
     #[test]
-    fn a_secret_gets_a_stand_in_and_a_reference_is_rejected() {
+    fn a_secret_gets_a_placeholder_and_a_reference_is_rejected() {
         let mut values = Expr::from(json!({"a": "\u{85}😀", "db": {"password": "Zf9!", "host": "h"}}));
         values.replace_plain(&Path::of(["db", "password"]), |value| ExprLeaf::Secret(Secret::new(value)));
-        let Values { real, stand_in, .. } = Values::of(&values).unwrap();
+        let Values { real, placeholder, .. } = Values::from_expr(&values).unwrap();
         assert_eq!(real, r#"{"a":"\u0085😀","db":{"password":"Zf9!","host":"h"}}"#);
-        assert_eq!(stand_in, Some(real.replace("Zf9!", "Ga0!")));
+        assert_eq!(placeholder, Some(real.replace("Zf9!", "Ga0!")));
         values.replace_plain(&Path::of(["db", "host"]), |_| ExprLeaf::Ref(Ref::native_id("db")));
         assert!(
-            Values::of(&values).is_err_and(|message| message.starts_with("`values.db.host` is a reference"))
+            Values::from_expr(&values)
+                .is_err_and(|message| message.starts_with("`values.db.host` is a reference"))
         );
     }
 }

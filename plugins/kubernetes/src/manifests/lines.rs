@@ -13,7 +13,7 @@ pub(crate) struct Lines {
 
 impl Lines {
     /// The documents of a text that are valid and not empty, as the parts of one value.
-    pub(crate) fn of(text: &str) -> Self {
+    pub(crate) fn from_text(text: &str) -> Self {
         let part = |(lines_before, document)| {
             let parsed = yaml::parse(document, lines_before, true).ok()?;
             (!parsed.value.is_null()).then(|| (String::new(), parsed.lines))
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn a_path_leads_to_its_line_or_to_that_of_its_nearest_ancestor() {
         let lines =
-            Lines::of("a: 1\n---\nkind: X\nspec:\n  a.b: 1\n  ports:\n  - x: 1\n  - x: 2\n    w: 3\n");
+            Lines::from_text("a: 1\n---\nkind: X\nspec:\n  a.b: 1\n  ports:\n  - x: 1\n  - x: 2\n    w: 3\n");
         let object = lines.object_at(3).expect("the second document");
         let found =
             ["spec.a.b", "spec.ports[1].w", "spec.ports[1].z", "other"].map(|path| object.line_of(path));

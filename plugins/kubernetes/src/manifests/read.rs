@@ -69,7 +69,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
                 return Err(not_an_object(&start, &hint));
             }
             // The items of a list each get a line of their own.
-            let lines = if value["items"].is_array() { Lines::of(document) } else { Lines::default() };
+            let lines = if value["items"].is_array() { Lines::from_text(document) } else { Lines::default() };
             let items: Vec<FileLine> = lines.items().map(|item| place(lines_before + item.line)).collect();
             add_objects(&mut manifests, &start, value, &items)?;
         }

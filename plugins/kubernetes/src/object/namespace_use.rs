@@ -50,7 +50,7 @@ pub(crate) struct NamespaceUse {
 
 impl NamespaceUse {
     /// `None` for an id of another type, or an invalid one.
-    pub(crate) fn of(type_name: &TypeName, id: &NativeId) -> Option<Self> {
+    pub(crate) fn from_id(type_name: &TypeName, id: &NativeId) -> Option<Self> {
         if type_name.as_str() != NAMESPACE_TYPE {
             return None;
         }
@@ -62,9 +62,9 @@ impl NamespaceUse {
         namespace.check().is_ok().then_some(Self { namespace, user })
     }
 
-    /// As [`of`](Self::of), but only for a resource that does not own the namespace.
+    /// As [`from_id`](Self::from_id), but only for a resource that does not own the namespace.
     pub(crate) fn of_user(type_name: &TypeName, id: &NativeId) -> Option<Self> {
-        Self::of(type_name, id).filter(|found| found.user.is_some())
+        Self::from_id(type_name, id).filter(|found| found.user.is_some())
     }
 
     pub(crate) fn native_id(&self) -> NativeId {

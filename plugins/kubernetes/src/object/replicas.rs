@@ -37,7 +37,7 @@ pub(crate) struct ScaleTarget<'a> {
 
 impl<'a> ScaleTarget<'a> {
     /// Reads an autoscaler's `scaleTargetRef`. The defaults are those of KEDA.
-    pub(crate) fn of(autoscaler: &'a Json) -> Self {
+    pub(crate) fn from_autoscaler(autoscaler: &'a Json) -> Self {
         let target = &autoscaler["spec"]["scaleTargetRef"];
         Self {
             api_version: target["apiVersion"].as_str().unwrap_or("apps/v1"),

@@ -68,7 +68,7 @@ pub(super) struct Layout {
 
 impl Layout {
     /// Decides where each class of a version is declared, and under which name.
-    pub(super) fn of(api: Api) -> Self {
+    pub(super) fn from_api(api: Api) -> Self {
         let up_to = api.minor.max(COMMON_UP_TO);
         let mut users = BUILT_IN.clone();
         for kinds in users.values_mut() {

@@ -39,7 +39,7 @@ const ALSO_MAPPINGS: [&str; 2] = ["core.Lifecycle", "core.PersistentVolumeSpec"]
 
 /// The modules of a version: each one's path in the package, and its text.
 pub(super) fn tree(api: Api) -> Vec<(String, String)> {
-    let layout = &Layout::of(api);
+    let layout = &Layout::from_api(api);
     let minor = api.minor;
     let mut shared = BTreeSet::new();
     let mut files = Vec::new();

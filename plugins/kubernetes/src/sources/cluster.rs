@@ -50,7 +50,7 @@ pub(super) fn rendered(
 ) -> Result<(Rendered, Capabilities), Vec<Diagnostic>> {
     // The cluster is asked only if the source reads something that its settings do not supply.
     let asks = needs.reads_apis || needs.reads_version && needs.given_version.is_none();
-    let facts = match call.surroundings.reader {
+    let facts = match call.expansion_context.reader {
         Some(reader) if asks => ClusterLookup { call, needs, reader }.ask(request.minor),
         _ => ClusterFacts::default(),
     };
@@ -78,7 +78,7 @@ pub(super) fn rendered(
         capabilities.apis.insert(entry.clone());
         installed.retain(|kind| kind != entry && api_version_of(kind) != entry);
     }
-    for entry in call.surroundings.planned.iter().flat_map(definitions::kinds_of) {
+    for entry in call.expansion_context.planned.iter().flat_map(definitions::kinds_of) {
         capabilities.add_kind(&entry);
         installed.remove(&entry);
     }
@@ -87,7 +87,7 @@ pub(super) fn rendered(
     expansion.interest = Some(Box::new(SeenApis(capabilities.apis.clone())));
     let rendered = outcome?;
     if request.command != "destroy"
-        && let Some(reader) = call.surroundings.reader
+        && let Some(reader) = call.expansion_context.reader
     {
         // Record the CRDs that the source leaves out only because the cluster has them, so that no plan deletes them.
         for name in definitions::omitted_because_installed(&capabilities, &rendered, needs, render) {

@@ -21,7 +21,7 @@ mod tests;
 mod unstable;
 
 use crate::capabilities::Capabilities;
-use crate::helm::{Outcome, Situation};
+use crate::helm::{Outcome, RenderContext};
 use crate::kinds::MINORS;
 use crate::manifests::{FileLine, Manifest, Problem};
 use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex};
@@ -60,7 +60,7 @@ pub trait Renderer: Send + Sync {
         &self,
         request: &Request<'_>,
         _: &Capabilities,
-        _: &Situation,
+        _: &RenderContext,
     ) -> Result<Rendered, Vec<Diagnostic>> {
         self.render(request)
     }
@@ -227,8 +227,8 @@ pub struct Sources {
     rendered: Mutex<HashMap<String, Rendered>>,
     /// The secret settings that any call has named, by the label of the source.
     secret_settings: Mutex<HashMap<String, Vec<Path>>>,
-    /// The situation that each chart was last rendered in, by its stack, its target and its label.
-    situations: Mutex<HashMap<[String; 3], Situation>>,
+    /// The render context that each chart was last rendered in, by its stack, its target and its label.
+    render_contexts: Mutex<HashMap<[String; 3], RenderContext>>,
     schemas: objects::Schemas,
     /// The minor version of a source and a target that name none.
     default_minor: u32,
@@ -242,7 +242,7 @@ impl Sources {
             command: command.to_owned(),
             renderers: Vec::new(),
             rendered: Mutex::default(),
-            situations: Mutex::default(),
+            render_contexts: Mutex::default(),
             secret_settings: Mutex::default(),
             schemas: objects::Schemas::default(),
             default_minor: *MINORS.end(),
@@ -270,7 +270,7 @@ impl Sources {
     fn secret_settings(&self, call: &SourceCall<'_>) -> Vec<Path> {
         let mut all = self.secret_settings.lock();
         let known = all.entry(call.label.to_owned()).or_default();
-        for path in call.surroundings.secret_settings {
+        for path in call.expansion_context.secret_settings {
             if !known.contains(path) {
                 known.push(path.clone());
             }
@@ -312,17 +312,17 @@ impl Sources {
         renderer: &dyn Renderer,
         request: &Request<'_>,
         capabilities: &Capabilities,
-        situation: &Situation,
+        render_context: &RenderContext,
     ) -> Result<Rendered, Vec<Diagnostic>> {
         let settings = wire::write_value(request.settings);
-        let seen = json!([capabilities, situation, situation.real]);
+        let seen = json!([capabilities, render_context, render_context.real]);
         let key = json!([name, request.label, request.stack, request.minor, settings, seen]);
         let key = sha256_hex(key.to_string().as_bytes());
         let mut cache = self.rendered.lock();
         if let Some(known) = cache.get(&key) {
             return Ok(known.clone());
         }
-        let output = renderer.render_for(request, capabilities, situation)?;
+        let output = renderer.render_for(request, capabilities, render_context)?;
         if output.documents.is_empty() && !output.outcome.is_question() {
             return Err(vec![no_objects_error(
                 "",

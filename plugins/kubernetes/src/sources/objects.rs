@@ -160,7 +160,8 @@ impl Object {
             && let Some(path) = mistake.split('`').nth(1)
         {
             // Positions are needed only here, so the file is read again.
-            let read = || Lines::of(&formwork_diagnostics::text::read(&self.place.file).unwrap_or_default());
+            let read =
+                || Lines::from_text(&formwork_diagnostics::text::read(&self.place.file).unwrap_or_default());
             let lines = files.entry(place.file.clone()).or_insert_with(read);
             place.line = lines.object_at(place.line).map_or(place.line, |object| object.line_of(path));
         }
@@ -395,7 +396,7 @@ pub(super) fn resources(
             mistakes.push(twice.hint("remove one of the two"));
             continue;
         }
-        let schema = schemas.of(found.type_name.as_str(), object.known_minor());
+        let schema = schemas.get(found.type_name.as_str(), object.known_minor());
         let schema = schema.ok_or_else(|| vec![object.error("its type has no schema", &mut files)])?;
         let ObjectOptions { protect, retain, adopt, replace_order, .. } = object.options;
         let adopts = adopt.unwrap_or_else(|| request.is_set("adopt"));
@@ -473,7 +474,7 @@ pub(super) struct Schemas(Mutex<HashMap<(String, u32), Arc<TypeSchema>>>);
 
 impl Schemas {
     /// The schema of a type in a minor version; `None` if that version lacks the type.
-    fn of(&self, type_name: &str, minor: u32) -> Option<Arc<TypeSchema>> {
+    fn get(&self, type_name: &str, minor: u32) -> Option<Arc<TypeSchema>> {
         let mut known = self.0.lock();
         let key = (type_name.to_owned(), minor);
         if let Some(schema) = known.get(&key) {
@@ -508,7 +509,7 @@ fn mark_autoscaled(mut manifests: Vec<&mut Json>) {
             let is_needed = !workload["spec"]["replicas"].is_null() || autoscaler["kind"] == "ScaledObject";
             let annotations = &workload["metadata"]["annotations"];
             if is_needed
-                && ScaleTarget::of(autoscaler).is(workload)
+                && ScaleTarget::from_autoscaler(autoscaler).is(workload)
                 && namespace_of(workload) == namespace_of(autoscaler)
                 && (annotations.is_null() || annotations.is_object())
                 && annotations[AUTOSCALED_ANNOTATION].is_null()

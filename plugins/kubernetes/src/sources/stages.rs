@@ -5,7 +5,7 @@ use super::release::{self, Rendering, Stages, outside};
 use super::{Document, ObjectOptions, Rendered, Renderer, Request, Sources, objects};
 use crate::capabilities::Capabilities;
 use crate::helm::phase::{self, Stage};
-use crate::helm::situation::{Address, Answer, ReleaseName, Situation};
+use crate::helm::render_context::{Address, Answer, ReleaseName, RenderContext};
 use crate::manifests::FileLine;
 use formwork_core_model::{Diagnostic, ErrorCode, Expr, Severity};
 use formwork_forma_model::expansion::{Expanded, Expansion, SourceCall};
@@ -53,7 +53,7 @@ pub(super) fn expand(
     };
     if let Some(needs) = &source.needs.release {
         // A chart that has stayed as it was applied may have looked for more since.
-        let answers = [&rendering.situation.answers[..], &source.answers.borrow()[..]].concat();
+        let answers = [&rendering.render_context.answers[..], &source.answers.borrow()[..]].concat();
         expansion.seen = outside::observations(&answers, &needs.name.name);
     }
     let mut warnings = Vec::new();
@@ -64,22 +64,22 @@ pub(super) fn expand(
 
 impl Source<'_> {
     fn key(&self) -> [String; 3] {
-        [self.call.stack, self.call.surroundings.target, self.call.label].map(str::to_owned)
+        [self.call.stack, self.call.expansion_context.target, self.call.label].map(str::to_owned)
     }
 
     fn rendering(&self) -> Result<Rendering, Vec<Diagnostic>> {
-        let (Some(needs), Some(reader)) = (&self.needs.release, self.call.surroundings.reader) else {
-            return self.in_situation(Situation::default());
+        let (Some(needs), Some(reader)) = (&self.needs.release, self.call.expansion_context.reader) else {
+            return self.in_render_context(RenderContext::default());
         };
         let key = self.key();
-        // The stand-ins of secret variables would look like an edit.
+        // The placeholders of secret variables would look like an edit.
         if reader.is_repeating() {
-            let known = self.all.situations.lock().get(&key).cloned();
-            return self.in_situation(known.unwrap_or_default());
+            let known = self.all.render_contexts.lock().get(&key).cloned();
+            return self.in_render_context(known.unwrap_or_default());
         }
-        self.all.situations.lock().remove(&key);
+        self.all.render_contexts.lock().remove(&key);
         let rendering = release::rendered(self.call, reader, needs, self, self.request.command == "destroy")?;
-        self.all.situations.lock().insert(key, rendering.situation.clone());
+        self.all.render_contexts.lock().insert(key, rendering.render_context.clone());
         Ok(rendering)
     }
 
@@ -90,14 +90,14 @@ impl Source<'_> {
         expansion: &mut Expansion,
     ) -> Result<(), Vec<Diagnostic>> {
         let needs = self.needs.release.as_ref().filter(|needs| needs.calls_lookup);
-        // One that has a situation was rendered, and fails only with the stand-ins of secret variables.
+        // One that has a render context was rendered, and fails only with the placeholders of secret variables.
         let may_wait =
-            self.request.command != "destroy" && !self.all.situations.lock().contains_key(&self.key());
+            self.request.command != "destroy" && !self.all.render_contexts.lock().contains_key(&self.key());
         let Some(needs) = needs.filter(|_| may_wait) else { return Err(errors) };
         // An upgrade may fail before its first `lookup`, although it has a cluster.
         let is_blind = !self.was_open.get() && self.answers.borrow().is_empty();
         let answers = if is_blind {
-            outside::empty_answers(|open| Some(self.in_situation(open.clone()).ok()?.rendered))
+            outside::empty_answers(|open| Some(self.in_render_context(open.clone()).ok()?.rendered))
         } else {
             self.answers.take()
         };
@@ -145,12 +145,12 @@ impl Stages for Source<'_> {
     fn render(
         &self,
         capabilities: &Capabilities,
-        situation: &Situation,
+        render_context: &RenderContext,
     ) -> Result<Rendered, Vec<Diagnostic>> {
-        self.answers.replace(situation.answers.clone());
-        self.was_open.set(self.was_open.get() || situation.is_open);
+        self.answers.replace(render_context.answers.clone());
+        self.was_open.set(self.was_open.get() || render_context.is_open);
         let rendered =
-            self.all.render(self.call.renderer, self.renderer, self.request, capabilities, situation)?;
+            self.all.render(self.call.renderer, self.renderer, self.request, capabilities, render_context)?;
         if let Some(address) = &rendered.outcome.unanswered {
             self.places.borrow_mut().insert(address.clone(), rendered.outcome.asked_at.clone());
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use formwork_core_model::{DeletionPolicy, ExprLeaf, Secret, Severity};
-use formwork_forma_model::expansion::{Expanded, Sharing, Surroundings};
+use formwork_forma_model::expansion::{Expanded, ExpansionContext, Sharing};
 
 const WEB: &str = "apiVersion: apps/v1
 kind: Deployment
@@ -35,7 +35,7 @@ fn expanded_with(
         stack: "s",
         settings,
         target_config: Some(&config),
-        surroundings: Surroundings::default(),
+        expansion_context: ExpansionContext::default(),
     };
     let Expansion { resources, found, .. } = Sources::new(directory.path(), "apply").expand(&call);
     let shown = |diagnostic: &Diagnostic| {

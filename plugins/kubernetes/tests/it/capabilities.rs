@@ -2,7 +2,7 @@
 
 use formwork_core_model::{ErrorCode, Expr, Json, Path, Severity};
 use formwork_forma_model::expansion::{
-    Expander as _, Expansion, SourceCall, StoredResource, Surroundings, TargetAnswer, TargetReader,
+    Expander as _, Expansion, ExpansionContext, SourceCall, StoredResource, TargetAnswer, TargetReader,
 };
 use formwork_plugin_kubernetes::helm::{Charts, Helm, Pin, Pins, Remote, Store};
 use formwork_plugin_kubernetes::sources::Sources;
@@ -124,7 +124,12 @@ impl Site {
             stack: "s",
             settings: &settings.into(),
             target_config: Some(&json!({ "Type": "K8S", "ApiVersion": "v1.34" }).into()),
-            surroundings: Surroundings { target: "cluster", planned, reader, ..Surroundings::default() },
+            expansion_context: ExpansionContext {
+                target: "cluster",
+                planned,
+                reader,
+                ..ExpansionContext::default()
+            },
         })
     }
 

@@ -198,9 +198,9 @@ fn values_are_grouped_by_what_they_share() {
 }
 
 #[test]
-fn a_field_that_no_stand_in_explains_depends_on_every_value() {
+fn a_field_that_no_placeholder_explains_depends_on_every_value() {
     let Some(site) = Site::new(3) else { return };
-    // The stand-in of a key is not PEM.
+    // The placeholder of a key is not PEM.
     site.declare(&[
         "a: {{ randAlpha 16 }}{{ if not (hasPrefix `---` (genPrivateKey `ecdsa`)) }}{{ fail `no` }}{{ end }}",
         "b: x{{ .Values.b }}",

@@ -84,7 +84,7 @@ impl OpenFile {
 
 impl Status {
     #[allow(clippy::useless_conversion, reason = "a mode has 16 bits on macOS")]
-    fn of(stat: &Stat) -> Self {
+    fn from_stat(stat: &Stat) -> Self {
         let kind = match FileType::from_raw_mode(stat.st_mode) {
             FileType::RegularFile => Kind::File,
             FileType::Directory => Kind::Directory,
@@ -124,7 +124,7 @@ impl Directory {
 
     /// The status of something in it, unless that is one of Formwork's own files.
     fn checked_status(&self, stat: &Stat, name: &str) -> Result<Status, Fault> {
-        if self.private.has(stat) { Err(self.refusal(name)) } else { Ok(Status::of(stat)) }
+        if self.private.has(stat) { Err(self.refusal(name)) } else { Ok(Status::from_stat(stat)) }
     }
 
     /// Whether a name stands for one of Formwork's own files.
@@ -197,7 +197,7 @@ impl Directory {
     /// The status of this directory itself.
     pub(crate) fn own_status(&self) -> Result<Status, Fault> {
         match rustix::fs::fstat(&self.descriptor) {
-            Ok(stat) => Ok(Status::of(&stat)),
+            Ok(stat) => Ok(Status::from_stat(&stat)),
             Err(errno) => Err(Fault::system(errno, format_args!("inspect `{}`", self.path))),
         }
     }
@@ -315,7 +315,7 @@ impl Directory {
                 // Some file systems do not report the type in a listing.
                 FileType::Unknown => {
                     match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
-                        Ok(stat) => Status::of(&stat).kind,
+                        Ok(stat) => Status::from_stat(&stat).kind,
                         Err(Errno::NOENT) => continue,
                         Err(errno) => return Err(self.fault(errno, "inspect", name)),
                     }

@@ -146,7 +146,7 @@ async fn a_certificate_that_is_due_is_seen_to_be_and_made_anew_in_place() {
     let plugin = LocalPlugin::with_clock(move || {
         SystemTime::UNIX_EPOCH + Duration::from_millis(clock.load(Ordering::Relaxed))
     });
-    let site = Site::of(plugin);
+    let site = Site::from_plugin(plugin);
     let (key, _) = site.made(KEY, json!({})).await;
     let desired = server(key.as_str());
     let (id, first) = site.made(CERTIFICATE, desired.clone()).await;

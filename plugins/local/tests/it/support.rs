@@ -32,7 +32,7 @@ impl Site {
     }
 
     /// A root for another plugin.
-    pub(crate) fn of(plugin: LocalPlugin) -> Self {
+    pub(crate) fn from_plugin(plugin: LocalPlugin) -> Self {
         Self { plugin, ..Self::new() }
     }
 

@@ -40,7 +40,7 @@ impl Address {
 
     /// Locates an object by its id or, if it is only planned, by its desired properties. `None` for an unknown type or
     /// an invalid id.
-    pub(super) fn of(object: &ManagedObject) -> Option<Self> {
+    pub(super) fn from_object(object: &ManagedObject) -> Option<Self> {
         let type_name = object.resource_type.as_str();
         let short = type_name.rsplit("::").next()?;
         // The property that each part of an id comes from.

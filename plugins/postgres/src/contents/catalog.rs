@@ -98,7 +98,7 @@ pub(super) async fn is_coverable(call: &Call, grant: &Address) -> Result<bool, F
     let Some(role) = grant.roles.first() else { return Ok(false) };
     let Some(session) = if_database_exists(call.begin_read(&grant.database).await)? else { return Ok(false) };
     let ObjectName { keyword, schema, name, arguments } = &grant.object;
-    let id = Id::of([&grant.database, keyword, schema, name, arguments, role].map(String::as_str));
+    let id = Id::from_parts([&grant.database, keyword, schema, name, arguments, role].map(String::as_str));
     let is_coverable = crate::kinds::is_coverable(&session, &id).await?;
     session.roll_back().await?;
     Ok(is_coverable)

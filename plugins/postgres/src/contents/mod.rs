@@ -28,7 +28,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
     let mut remaining = Vec::new();
     let mut managed = BTreeSet::new();
     for (index, object) in request.objects.iter().enumerate() {
-        let Some(address) = Address::of(object) else { continue };
+        let Some(address) = Address::from_object(object) else { continue };
         // A grant's address names the object that it is on, which the grant does not manage.
         if address.kind != "Grant" {
             managed.insert((address.database.clone(), address.object.clone()));

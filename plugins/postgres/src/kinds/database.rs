@@ -201,7 +201,7 @@ impl Kind for Database {
     /// Creates the database in one statement if that is enough, and otherwise under a temporary name.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
-        let id = Id::of([declared.name.as_str()]);
+        let id = Id::from_parts([declared.name.as_str()]);
         // An interrupted create may still be running, or may have left a temporary database.
         self.wait_for_earlier_statements(session, &id).await?;
         drop_staged(session, id.part(0)).await?;

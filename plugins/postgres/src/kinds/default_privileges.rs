@@ -63,7 +63,7 @@ impl ObjectType {
         }
     }
 
-    fn of(keyword: &str) -> Result<Self, Failure> {
+    fn from_keyword(keyword: &str) -> Result<Self, Failure> {
         let found = Self::ALL.into_iter().find(|kind| kind.keyword() == keyword);
         found.ok_or_else(|| Failure::invalid(format!("there are no default privileges for `{keyword}`")))
     }
@@ -85,7 +85,7 @@ impl ResolvedDefaults {
         let owner_name = id.part(1);
         let schema_name = id.part(2);
         let role = id.part(4);
-        let kind = ObjectType::of(id.part(3))?;
+        let kind = ObjectType::from_keyword(id.part(3))?;
         let name = |text: &str| Name::try_from(text.to_owned()).map_err(Failure::invalid);
         if owner_name == PUBLIC {
             return Err(Failure::invalid("`owner` must be a role"));
@@ -164,7 +164,7 @@ impl Properties {
     fn id(&self) -> Id {
         let schema = self.schema.as_ref().map_or("", Name::as_str);
         let Self { database, owner, object_type, role, .. } = self;
-        Id::of([database.as_str(), owner.as_str(), schema, object_type.keyword(), role.as_str()])
+        Id::from_parts([database.as_str(), owner.as_str(), schema, object_type.keyword(), role.as_str()])
     }
 
     /// The declared privileges, checked against the type of object.

@@ -63,7 +63,7 @@ impl Kind for Extension {
             sql.push_str(" CASCADE");
         }
         session.run(&sql).await?;
-        Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
+        Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

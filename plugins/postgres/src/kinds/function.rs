@@ -278,7 +278,7 @@ impl Kind for Function {
         definition.run(session, &sql).await?;
         definition.complete(session, change, None).await?;
         let Properties { database, schema, name, .. } = &definition.properties;
-        Ok(Id::of([database.as_str(), schema.as_str(), name.as_str(), &definition.signature()]))
+        Ok(Id::from_parts([database.as_str(), schema.as_str(), name.as_str(), &definition.signature()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

@@ -58,7 +58,7 @@ struct Key<'a> {
 
 impl<'a> Key<'a> {
     fn of_id(id: &'a Id) -> Result<Self, Failure> {
-        let kind = ObjectType::of(id.part(1))?;
+        let kind = ObjectType::from_keyword(id.part(1))?;
         Ok(Self { kind, schema: id.part(2), object: id.part(3), arguments: id.part(4), role: id.part(5) })
     }
 
@@ -237,7 +237,7 @@ impl Kind for Grant {
         }
         found.change(session, wanted).await?;
         let database = declared.database.as_str();
-        Ok(Id::of([database, key.kind.keyword(), key.schema, key.object, &found.arguments, key.role]))
+        Ok(Id::from_parts([database, key.kind.keyword(), key.schema, key.object, &found.arguments, key.role]))
     }
 
     async fn replaced_by(&self, session: &Session, change: &Change<'_>) -> Result<Option<Json>, Failure> {

@@ -37,7 +37,7 @@ struct Properties {
 impl Properties {
     fn id(&self) -> Id {
         let Self { database, schema, object_type, role, .. } = self;
-        Id::of([database.as_str(), schema.as_str(), object_type, role.as_str()])
+        Id::from_parts([database.as_str(), schema.as_str(), object_type, role.as_str()])
     }
 
     /// The declared privileges, checked against the type of object.

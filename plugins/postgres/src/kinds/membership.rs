@@ -26,7 +26,7 @@ struct Membership {
 }
 
 /// The memberships that a role currently has.
-async fn of(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure> {
+async fn current_memberships(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure> {
     let sql = format!(
         "SELECT pg_get_userbyid(m.roleid)::text, m.grantor, m.grantor::regrole::text FROM pg_auth_members AS m \
          JOIN pg_roles AS r ON r.oid = m.member WHERE r.rolname = $1 AND {} ORDER BY 1, 2",
@@ -74,7 +74,7 @@ pub(super) async fn review(call: &Call, member: &str, request: &ReviewRequest) -
 
 /// Makes a role a member of exactly these roles, whoever granted the others.
 pub(super) async fn set(session: &Session, member: &Name, wanted: &[Name]) -> Result<(), Failure> {
-    let current = of(session, member).await?;
+    let current = current_memberships(session, member).await?;
     for Membership { group, grantor, granted_by } in
         current.iter().filter(|membership| !wanted.contains(&membership.group))
     {
@@ -94,8 +94,10 @@ pub(super) async fn set(session: &Session, member: &Name, wanted: &[Name]) -> Re
         session.run(&format!("GRANT {} TO {}", list(new), member.quoted())).await?;
     }
     // A REVOKE that removes nothing only warns.
-    let Some(left) =
-        of(session, member).await?.into_iter().find(|membership| !wanted.contains(&membership.group))
+    let Some(left) = current_memberships(session, member)
+        .await?
+        .into_iter()
+        .find(|membership| !wanted.contains(&membership.group))
     else {
         return Ok(());
     };

@@ -179,7 +179,7 @@ impl Kind for Publication {
         session.run(&declared.create(&declared.name.quoted())).await?;
         set_owner(session, &declared.sql_name(), declared.owner.as_ref(), None).await?;
         set_comment(session, &declared.sql_name(), change, declared.comment.as_ref(), None).await?;
-        Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
+        Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

@@ -189,7 +189,7 @@ impl Kind for Role {
         let options = declared.options(session, change, None);
         session.run(&format!("CREATE ROLE {}{options}", name.quoted())).await?;
         declared.complete(session, change, None).await?;
-        Ok(Id::of([name.as_str()]))
+        Ok(Id::from_parts([name.as_str()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

@@ -61,7 +61,7 @@ impl Kind for Schema {
         let owner = declared.owner.as_ref().map(|owner| format!(" AUTHORIZATION {}", owner.quoted()));
         session.run(&format!("CREATE {}{}", declared.object(), owner.unwrap_or_default())).await?;
         set_comment(session, &declared.object(), change, declared.comment.as_ref(), None).await?;
-        Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
+        Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

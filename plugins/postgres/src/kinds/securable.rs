@@ -32,7 +32,7 @@ impl ObjectType {
         }
     }
 
-    pub(super) fn of(keyword: &str) -> Result<Self, Failure> {
+    pub(super) fn from_keyword(keyword: &str) -> Result<Self, Failure> {
         let found = Self::ALL.into_iter().find(|kind| kind.keyword() == keyword);
         found.ok_or_else(|| Failure::invalid(format!("grants on a `{keyword}` are not supported")))
     }

@@ -85,10 +85,10 @@ impl Bridge {
         let origin = Origin::new(job.operation.clone(), &request.target_config);
         let parents = &self.0.jobs.new_parents;
         let provider_type = session.kind.name.clone();
-        let setting = Setting::of(&session, &planned.config)
+        let setting = Setting::from_config(&session, &planned.config)
             .filter(|setting| !parents.has(&origin, &provider_type, setting.parent()));
         // A setting of a new parent needs no lookup.
-        let lookup = Lookup::of(&session, &planned.config)
+        let lookup = Lookup::from_config(&session, &planned.config)
             .filter(|lookup| setting.is_some() || !matches!(lookup, Lookup::Setting(_)));
         let name = lookup.as_ref().map(|lookup| lookup.name(&session, &planned));
         // Of two creates with one name, the second must see the first's object, or it would claim it.
@@ -125,7 +125,9 @@ impl Bridge {
                         .is_none_or(|lookup| lookup.was_about(&object, &planned.config))
                         .then_some(false),
                     // The type is not known to overwrite, unless the new object turns out to be a setting.
-                    Found::Unknown if ExistenceProbe::of(&provider_type, &planned.config).is_none() => {
+                    Found::Unknown
+                        if ExistenceProbe::from_config(&provider_type, &planned.config).is_none() =>
+                    {
                         object.notes.may_have_replaced =
                             setting.is_some_and(|setting| setting.is_id_of(&object));
                         Some(false)
@@ -305,7 +307,7 @@ impl Bridge {
 
 /// Whether an object is a secret's version with stages of the user's own.
 fn has_movable_stages(provider_type: &str, object: &Object) -> bool {
-    let Some(fact) = FACTS.movable_stages.of(provider_type) else { return false };
+    let Some(fact) = FACTS.movable_stages.for_type(provider_type) else { return false };
     let is_own = |stage: &Value| matches!(stage, Value::String(name) if *name != fact.standard);
     matches!(object.state.get(&fact.attribute), Value::Set(stages) if stages.iter().any(is_own))
 }
@@ -314,7 +316,7 @@ fn has_movable_stages(provider_type: &str, object: &Object) -> bool {
 /// gained data.
 fn spare_contents(provider_type: &str, object: &mut Object) {
     let Value::Map(attributes) = &mut object.state else { return };
-    let Some(forcing) = FACTS.forced_deletes.of(provider_type) else { return };
+    let Some(forcing) = FACTS.forced_deletes.for_type(provider_type) else { return };
     for name in &forcing.attributes {
         if let Some(Value::Bool(forces)) = attributes.get_mut(name) {
             *forces = false;

@@ -10,9 +10,9 @@ use crate::naming::LIFECYCLE_KEY;
 use crate::object::Object;
 use crate::schema::{Attribute, AttributeKind, Block, Type};
 use crate::value::changes::changes;
+use crate::value::dummy_values::with_dummy_values;
 use crate::value::ignore::{Ignored, map_objects};
 use crate::value::paths::{Pattern, SecretPatterns, pattern};
-use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, nested};
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyProblem;
@@ -113,7 +113,7 @@ async fn defaults(session: &mut ProviderSession, choice: &MemberChoice, state: &
     let mut bare = choice.clone();
     let computed = block.attributes.iter().filter(|(_, attribute)| attribute.computed);
     bare.0.extend(computed.map(|(name, _)| (vec![name.clone()], MemberRule::Drop)));
-    let config = with_stand_ins(block, &bare.config(block, state), &mut Vec::new());
+    let config = with_dummy_values(block, &bare.config(block, state), &mut Vec::new());
     let planned = async {
         session.validate(&config).await?;
         session.plan(&Object::default(), config).await

@@ -51,14 +51,14 @@ pub(super) enum Lookup {
 
 impl Lookup {
     /// `None` if the create makes a new object, or fails by itself.
-    pub(super) fn of(session: &ProviderSession, config: &Value) -> Option<Self> {
+    pub(super) fn from_config(session: &ProviderSession, config: &Value) -> Option<Self> {
         let identity = declared_identity(session, config).filter(|_| !Setting::is_read(session));
-        match (ExistenceProbe::of(&session.kind.name, config), identity) {
+        match (ExistenceProbe::from_config(&session.kind.name, config), identity) {
             (Some(ExistenceProbe::Import(_) | ExistenceProbe::LikelyId) | None, Some(identity)) => {
                 Some(Self::Identity(identity))
             }
             (Some(probe), _) => Some(Self::Probe(probe)),
-            (None, None) => Setting::of(session, config).map(Self::Setting),
+            (None, None) => Setting::from_config(session, config).map(Self::Setting),
         }
     }
 
@@ -93,9 +93,10 @@ impl Lookup {
 
 impl ExistenceProbe {
     /// The probe for a create that is known to overwrite. DNS merges a new record into the set that has its name.
-    pub(super) fn of(provider_type: &str, config: &Value) -> Option<&'static Self> {
+    pub(super) fn from_config(provider_type: &str, config: &Value) -> Option<&'static Self> {
         let takeovers = &FACTS.takeovers;
-        let listed = takeovers.of(provider_type).or_else(|| takeovers.of(&usual_type(provider_type)));
+        let listed =
+            takeovers.for_type(provider_type).or_else(|| takeovers.for_type(&usual_type(provider_type)));
         listed.and_then(|takeover| takeover.probe.as_ref()).or(dns_zone(config).map(|_| &Self::LikelyId))
     }
 }
@@ -106,7 +107,7 @@ pub(super) struct Setting(String);
 
 impl Setting {
     /// Finds the parent in a required attribute. A type that shares a list with others removes only its own elements.
-    pub(super) fn of(session: &ProviderSession, config: &Value) -> Option<Self> {
+    pub(super) fn from_config(session: &ProviderSession, config: &Value) -> Option<Self> {
         if FACTS.shared_lists.has(&session.kind.name) {
             return None;
         }
@@ -119,7 +120,10 @@ impl Setting {
 
     /// Whether a type's setting is found by a read, since its import may fail even with an identity.
     fn is_read(session: &ProviderSession) -> bool {
-        FACTS.settings.of(&session.kind.name).is_some_and(|fact| matches!(fact.lookup, SettingLookup::Read))
+        FACTS
+            .settings
+            .for_type(&session.kind.name)
+            .is_some_and(|fact| matches!(fact.lookup, SettingLookup::Read))
     }
 
     pub(super) fn parent(&self) -> &str {
@@ -129,7 +133,7 @@ impl Setting {
     /// Asks for the parent's present value; `None` if that cannot be found out.
     async fn find(&self, session: &mut ProviderSession, planned: &Planned) -> Option<Found> {
         let id = in_region(self.0.clone(), &planned.config);
-        let found = match FACTS.settings.of(&session.kind.name)?.lookup {
+        let found = match FACTS.settings.for_type(&session.kind.name)?.lookup {
             SettingLookup::Import => match session.import(ImportKey::Id(id.clone())).await {
                 Ok(found) => found,
                 Err(failure) => return is_of_other_form(&failure.to_string()).then_some(NOTHING),
@@ -257,7 +261,7 @@ async fn find_by_identity(
     let Some(found) = session.import(ImportKey::Identity(identity.clone())).await.ok()? else {
         return Some(Found::Nothing { absent: Some(identity.clone()) });
     };
-    let setting = Setting::of(session, &planned.config);
+    let setting = Setting::from_config(session, &planned.config);
     parts.retain(|_, part| !part.is_null());
     let is_setting = setting.as_ref().is_some_and(|setting| setting.is_id_of(&found));
     let id = match found.state.get("id").as_str() {
@@ -344,7 +348,7 @@ fn judge(session: &ProviderSession, planned: &Planned, found: Object, import_id:
     };
     let says_to_overwrite = FACTS
         .overwriting_arguments
-        .of(provider_type)
+        .for_type(provider_type)
         .is_some_and(|fact| fact.attributes.iter().any(|name| !planned.config.get(name).is_zero()));
     if says_to_overwrite
         || FACTS.is_initial(provider_type, &session.properties(&found, View::Unredacted).json)
@@ -474,11 +478,14 @@ mod tests {
     #[test]
     fn a_lookup_by_a_likely_id_counts_only_if_the_create_returns_that_id() {
         let record = texts(&[("name", "www"), ("zone", "example.test.")]);
-        let probe = Lookup::Probe(ExistenceProbe::of("dns_a_record_set", &record).expect("a probe"));
+        let probe = Lookup::Probe(ExistenceProbe::from_config("dns_a_record_set", &record).expect("a probe"));
         let created = |id| Object { state: texts(&[("id", id)]), ..Object::default() };
         assert!(probe.was_about(&created("www.example.test."), &record));
         assert!(!probe.was_about(&created("4711"), &record));
-        assert_eq!(ExistenceProbe::of("cloud_disk", &texts(&[("name", "www"), ("zone", "west-1a")])), None);
+        assert_eq!(
+            ExistenceProbe::from_config("cloud_disk", &texts(&[("name", "www"), ("zone", "west-1a")])),
+            None
+        );
     }
 
     #[test]
@@ -508,7 +515,7 @@ mod tests {
 
     #[test]
     fn only_a_type_whose_create_may_take_over_an_object_is_probed() {
-        let probe_of = |provider_type| ExistenceProbe::of(provider_type, &Value::Null);
+        let probe_of = |provider_type| ExistenceProbe::from_config(provider_type, &Value::Null);
         assert_eq!(probe_of("local_sensitive_file"), Some(&ExistenceProbe::File));
         assert_eq!(probe_of("aws_s3_bucket_object"), probe_of("aws_s3_object"));
         for provider_type in ["mysql_grant", "google_project_iam_member", "aws_iam_policy_attachment"] {

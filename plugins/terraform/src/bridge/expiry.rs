@@ -30,7 +30,7 @@ pub(crate) fn ended_lifetime(
     now: Timestamp,
 ) -> Option<&'static str> {
     let time = |name: &str| Some(state[name].as_str()?.parse::<Timestamp>().ok()?.as_second());
-    let (name, end) = match FACTS.lifetimes.of(provider_type)? {
+    let (name, end) = match FACTS.lifetimes.for_type(provider_type)? {
         Lifetime::Date { until } => (until, time(until)?),
         Lifetime::Lease { from, seconds, unless } => {
             let is_set = |value: &Json| {
@@ -59,7 +59,7 @@ pub(super) fn start_of_lifetime(provider_type: &str) -> Option<i64> {
 /// users set may be no more than a label. One that only the provider sets may have moved since it was stored, as that of a
 /// certificate which renews itself does, and would then hide a deletion.
 fn past_date(provider_type: &str, block: &Block, state: &Value, now: Timestamp) -> Option<&'static str> {
-    FACTS.expiry_dates.of(provider_type)?.attributes.iter().map(String::as_str).find(|name| {
+    FACTS.expiry_dates.for_type(provider_type)?.attributes.iter().map(String::as_str).find(|name| {
         let end = state.get(name).as_str().and_then(|text| text.parse::<Timestamp>().ok());
         end.is_some_and(|end| end <= now)
             && block.attributes.get(*name).is_some_and(|attribute| attribute.computed && attribute.optional)
@@ -80,7 +80,7 @@ pub(super) async fn expiry_replace_path(
         return Ok(None);
     }
     // The state does not show a renewal by the holder, so the object may have been revoked instead.
-    if matches!(FACTS.lifetimes.of(&session.kind.name), Some(Lifetime::Lease { from: Some(_), .. })) {
+    if matches!(FACTS.lifetimes.for_type(&session.kind.name), Some(Lifetime::Lease { from: Some(_), .. })) {
         session.warnings.push(
             "it is gone and its recorded lease has ended, so a new one is issued; if it was renewed and then revoked, \
              remove it from the code"

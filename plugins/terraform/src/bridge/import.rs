@@ -21,10 +21,10 @@ impl Bridge {
         let schema = &session.kind.schema;
         // Without a stored state the provider imports the object. With one, that state is upgraded and read.
         let (key, stored) = match &request.source {
-            ImportSource::Id(id) => (Some(ImportKey::of(schema, id)), None),
+            ImportSource::Id(id) => (Some(ImportKey::from_native_id(schema, id)), None),
             ImportSource::Identity(identity) => (Some(ImportKey::Identity(identity.clone())), None),
             ImportSource::Known { native_id, private: None } => {
-                (Some(ImportKey::of(schema, native_id.as_str())), None)
+                (Some(ImportKey::from_native_id(schema, native_id.as_str())), None)
             }
             ImportSource::Known { private: Some(private), .. } => (None, Some(StoredObject::parse(private)?)),
             ImportSource::TerraformState(instance) => {
@@ -56,7 +56,7 @@ impl Bridge {
                 let listed = instance.expose()[DELEGATED_KEY].as_array();
                 listed.into_iter().flatten().filter_map(Json::as_str).collect()
             } else {
-                let assigned = FACTS.assigned.of(&session.kind.name);
+                let assigned = FACTS.assigned.for_type(&session.kind.name);
                 assigned.into_iter().flat_map(|fact| &fact.attributes).map(String::as_str).collect()
             };
             let found = search(&mut session, &object, &earlier, &delegated, &target.config).await?;

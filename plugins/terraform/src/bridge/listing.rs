@@ -95,7 +95,7 @@ impl Bridge {
         provider_type: &str,
         request: &ListRequest,
     ) -> Result<Vec<Arguments>, Failure> {
-        let Some(fact) = FACTS.list_arguments.of(provider_type) else {
+        let Some(fact) = FACTS.list_arguments.for_type(provider_type) else {
             return Ok(vec![given_arguments(request)]);
         };
         let mut values = fact.values.clone();
@@ -116,7 +116,7 @@ impl Bridge {
 
 /// Gives the domain names in a listed identity the spelling that a create stores: `*.shop.test` for `\052.shop.test.`.
 fn respell_domains(provider_type: &str, identity: &mut Value) {
-    let Some(domains) = FACTS.listed_domains.of(provider_type) else { return };
+    let Some(domains) = FACTS.listed_domains.for_type(provider_type) else { return };
     let Value::Map(members) = identity else { return };
     for attribute in &domains.attributes {
         if let Some(Value::String(name)) = members.get_mut(attribute) {
@@ -136,7 +136,7 @@ fn given_arguments(request: &ListRequest) -> Arguments {
 
 /// The native id that a read of a listed object gives; `None` if it cannot be read now.
 async fn as_read(mut session: ProviderSession, listed: &NativeId) -> Option<NativeId> {
-    let key = ImportKey::of(&session.kind.schema, listed.as_str());
+    let key = ImportKey::from_native_id(&session.kind.schema, listed.as_str());
     let object = session.import(key).await.ok()??;
     identity_id(&session.kind.schema, &object.identity)
 }

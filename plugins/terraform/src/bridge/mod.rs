@@ -199,7 +199,7 @@ impl Bridge {
     }
 
     fn caller(&self, context: &CallContext) -> Caller {
-        Caller::of(context, self.0.common.get().cloned())
+        Caller::from_context(context, self.0.common.get().cloned())
     }
 
     /// How to start the provider. `own` is a target's working directory.

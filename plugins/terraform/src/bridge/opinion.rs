@@ -79,7 +79,7 @@ impl Bridge {
         request: &PlanChangeRequest,
         waits: bool,
     ) -> Result<Option<Finding>, Failure> {
-        let Some(lookup) = Lookup::of(session, &declared.config) else { return Ok(None) };
+        let Some(lookup) = Lookup::from_config(session, &declared.config) else { return Ok(None) };
         let recent = &self.0.recent_plans;
         let planned = match recent.get(session, declared) {
             Some(planned) => planned,

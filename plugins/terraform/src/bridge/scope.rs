@@ -25,7 +25,7 @@ use std::sync::{Arc, Weak};
 pub(super) struct KnownScopes(Mutex<Vec<(Weak<Process>, Scope)>>);
 
 impl KnownScopes {
-    fn of(&self, process: &Arc<Process>) -> Option<Scope> {
+    fn get(&self, process: &Arc<Process>) -> Option<Scope> {
         let known = self.0.lock();
         known.iter().find(|(asked, _)| asked.as_ptr() == Arc::as_ptr(process)).map(|(_, scope)| scope.clone())
     }
@@ -65,7 +65,7 @@ impl Bridge {
             return self.read_scope(recipe, config).await;
         }
         let process = self.process(&target).await?;
-        if let Some(scope) = self.0.known_scopes.of(&process) {
+        if let Some(scope) = self.0.known_scopes.get(&process) {
             return Ok(scope);
         }
         let scope = self.read_scope(recipe, config).await?;
@@ -86,7 +86,7 @@ impl Bridge {
     }
 
     fn scope_recipe(&self) -> Option<&'static ScopeRecipe> {
-        FACTS.scopes.of(&format!("{}_", self.settings().provider_name()))
+        FACTS.scopes.for_type(&format!("{}_", self.settings().provider_name()))
     }
 
     /// The address that the provider's objects record. It is empty for a provider whose targets have scopes.
@@ -169,7 +169,8 @@ mod tests {
 
     #[test]
     fn an_access_key_fixes_the_account_and_a_profile_does_not() {
-        let sources = FACTS.scopes.of("aws_").and_then(|recipe| recipe.fixed_by.as_ref()).expect("a fact");
+        let sources =
+            FACTS.scopes.for_type("aws_").and_then(|recipe| recipe.fixed_by.as_ref()).expect("a fact");
         for (setting, variable, is_fixed) in [
             ("access_key", "AWS_PROFILE", true),
             ("region", "AWS_ACCESS_KEY_ID", true),

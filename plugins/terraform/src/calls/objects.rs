@@ -33,7 +33,7 @@ impl ProviderSession {
             None if without_id_suffix(native_id.as_str()).is_some() => Err(Failure::rejected(format!(
                 "the provider's state of `{native_id}` is not stored; import the object by the provider's own id"
             ))),
-            None => self.import(ImportKey::of(&self.kind.schema, native_id.as_str())).await,
+            None => self.import(ImportKey::from_native_id(&self.kind.schema, native_id.as_str())).await,
         }
     }
 
@@ -180,7 +180,7 @@ impl ProviderSession {
 
     /// An imported state with the defaults of the options that no read returns. Without them, any declaration plans an update.
     fn with_local_options(&self, mut state: Value) -> Value {
-        if let Some(options) = FACTS.local_options.of(&self.kind.name)
+        if let Some(options) = FACTS.local_options.for_type(&self.kind.name)
             && let (Value::Map(members), Type::Object(types)) = (&mut state, &self.kind.value_type)
         {
             for (name, default) in &options.values {

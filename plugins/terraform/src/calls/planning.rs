@@ -5,10 +5,10 @@ use crate::failure::Failure;
 use crate::object::{Notes, Object};
 use crate::value::Value;
 use crate::value::changes::same;
+use crate::value::dummy_values::with_dummy_values;
 use crate::value::ignore::Ignored;
 use crate::value::paths::{declared_path, literal_path, value_at};
 use crate::value::proposed::proposed;
-use crate::value::stand_ins::with_stand_ins;
 use crate::value::write_only::{Novelty, SentDigests, WriteOnly};
 use crate::wire::Method;
 use crate::wire::messages::{
@@ -72,7 +72,7 @@ impl ProviderSession {
     /// names are returned: such a configuration describes the object, but must not change it.
     pub(crate) async fn validate_existing(&mut self, config: &Value) -> Result<Vec<String>, Failure> {
         let mut missing = Vec::new();
-        let completed = with_stand_ins(&self.kind.schema.block, config, &mut missing);
+        let completed = with_dummy_values(&self.kind.schema.block, config, &mut missing);
         match self.validate(config).await {
             Err(Failure::Rejected(_)) if !missing.is_empty() => {
                 self.validate(&completed).await.map(|()| missing)
@@ -95,12 +95,13 @@ impl ProviderSession {
     ) -> Result<Planned, Failure> {
         let is_update = !prior.state.is_null() && !config.is_null();
         // No state has write-only values, so a change of one is found by the digests of those that were sent.
-        let (sent, is_jointly_new) = sent_before(prior, &WriteOnly::of(&self.kind.schema.block, &config));
+        let (sent, is_jointly_new) =
+            sent_before(prior, &WriteOnly::from_config(&self.kind.schema.block, &config));
         if is_update {
             config = ignored.apply(&self.kind.schema.block, &prior.state, &config);
         }
         // An ignored value is null by now, so it neither counts as new nor is recorded.
-        let write_only = WriteOnly::of(&self.kind.schema.block, &config);
+        let write_only = WriteOnly::from_config(&self.kind.schema.block, &config);
         let proposed = proposed(&self.kind.schema.block, &prior.state, &config);
         let request = PlanRequest {
             type_name: self.kind.name.clone(),

@@ -195,14 +195,14 @@ fn document(
     operands: &[Option<TypedCode>],
     value: Json,
 ) -> Option<TypedCode> {
-    // Render the document with a numbered stand-in for each computed value, then put the code of each in its place.
+    // Render the document with a numbered placeholder for each computed value, then put the code of each in its place.
     let mut computed = Vec::new();
-    let outline = evaluated(function, vec![with_stand_ins(root, &mut computed)])?;
+    let outline = evaluated(function, vec![with_placeholders(root, &mut computed)])?;
     let mut parts = Vec::new();
     let mut spelled = String::new();
-    for (position, piece) in outline.as_str()?.split(STAND_IN).enumerate() {
+    for (position, piece) in outline.as_str()?.split(PLACEHOLDER).enumerate() {
         let part = if position % 2 == 0 {
-            // The quotes belong to the stand-ins on either side.
+            // The quotes belong to the placeholders on either side.
             let piece = if position > 0 { piece.strip_prefix('"')? } else { piece };
             let is_last = position / 2 == computed.len();
             TypedCode::literal(&Json::from(if is_last { piece } else { piece.strip_suffix('"')? }))
@@ -225,19 +225,19 @@ fn document(
 }
 
 /// A character of a private use area, which encloses the number of a computed value in a document's outline.
-const STAND_IN: char = '\u{e000}';
+const PLACEHOLDER: char = '\u{e000}';
 
-/// Replaces each computed part of a term by a numbered stand-in, and appends that part to `computed`.
-fn with_stand_ins(term: &Term, computed: &mut Vec<Term>) -> Term {
+/// Replaces each computed part of a term by a numbered placeholder, and appends that part to `computed`.
+fn with_placeholders(term: &Term, computed: &mut Vec<Term>) -> Term {
     match term {
         Term::Literal(_) => term.clone(),
         Term::Call(function @ (Function::Array | Function::Object), arguments) => Term::Call(
             *function,
-            arguments.iter().map(|argument| with_stand_ins(argument, computed)).collect(),
+            arguments.iter().map(|argument| with_placeholders(argument, computed)).collect(),
         ),
         _ => {
             computed.push(term.clone());
-            Term::Literal(format!("{STAND_IN}{}{STAND_IN}", computed.len() - 1).into())
+            Term::Literal(format!("{PLACEHOLDER}{}{PLACEHOLDER}", computed.len() - 1).into())
         }
     }
 }

@@ -36,7 +36,7 @@ struct Originals<'a>(BTreeMap<String, &'a str>);
 
 impl Originals<'_> {
     /// The original of an exported address, which may lie inside a call.
-    fn of(&self, address: &str) -> Option<String> {
+    fn original(&self, address: &str) -> Option<String> {
         let outer = call_of(address).unwrap_or(address);
         Some(format!("{}{}", self.0.get(outer)?, &address[outer.len()..]))
     }
@@ -46,14 +46,14 @@ impl Originals<'_> {
         let mut entry = exported.clone();
         let mut key = None;
         if let Some(module) = exported["module"].as_str() {
-            let original = self.of(module)?;
+            let original = self.original(module)?;
             // All instances of a call share the directory into which `init` fetches its module.
             let fetched = |call: &str| without_keys(call).replacen("module.", ".terraform/modules/", 1);
             replace_in(&mut entry["instances"], &fetched(call_of(module)?), &fetched(call_of(&original)?));
             entry["module"] = original.into();
         } else {
             let original =
-                self.of(&format!("{}.{}", exported["type"].as_str()?, exported["name"].as_str()?))?;
+                self.original(&format!("{}.{}", exported["type"].as_str()?, exported["name"].as_str()?))?;
             let address = ObjectAddress::parse(&original)?;
             entry["name"] = address.name.into();
             if !address.module.is_empty() {
@@ -67,7 +67,7 @@ impl Originals<'_> {
             }
             let dependencies = instance["dependencies"].as_array().into_iter().flatten();
             let dependencies: BTreeSet<String> =
-                dependencies.filter_map(|on| Some(without_keys(&self.of(on.as_str()?)?))).collect();
+                dependencies.filter_map(|on| Some(without_keys(&self.original(on.as_str()?)?))).collect();
             instance["dependencies"] = dependencies.into_iter().collect();
         }
         Some(entry)

@@ -49,7 +49,7 @@ pub(super) struct Configurations {
 
 impl Configurations {
     /// The configurations of a stack's targets. Of each provider, the one with the most resources has no alias.
-    pub(super) fn of(stack: &StackSnapshot, catalog: &Catalog) -> Self {
+    pub(super) fn from_stack(stack: &StackSnapshot, catalog: &Catalog) -> Self {
         let mut this = Self::default();
         let mut targets: Vec<_> = stack.targets.iter().collect();
         targets.sort_by_cached_key(|target| {

@@ -79,7 +79,7 @@ pub(super) fn write(stack: &StackSnapshot, catalog: &Catalog) -> Result<Export, 
             stack.label
         ));
     }
-    writer.configurations = Configurations::of(stack, catalog);
+    writer.configurations = Configurations::from_stack(stack, catalog);
     for position in in_order(&stack.resources) {
         match names.get(&position) {
             Some(name) if stack.resources[position].type_name == MODULE_TYPE => {

@@ -242,7 +242,7 @@ pub(super) fn of_objects(
             let marked = if text("type") == "terraform_data" && name == "output" { "input" } else { name };
             let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
             let secrecy = Secrecy { secrets, block: block.as_deref(), name, marks };
-            add_attribute(path.key(name), values, secrecy.of(values.sides()).each_ref(), &mut found);
+            add_attribute(path.key(name), values, secrecy.redact(values.sides()).each_ref(), &mut found);
         }
         let forcing: Vec<Json> =
             change["replace_paths"].as_array().into_iter().flatten().map(|steps| steps[0].clone()).collect();
@@ -282,7 +282,7 @@ pub(super) fn of_actions(plan: &Json, secrets: &Secrets) -> Vec<Change> {
         for name in keys([all.after, all.unknown]) {
             let values = all.below(name);
             let secrecy = Secrecy { secrets, block: None, name, marks: [&Json::Null, marks_at(marks, name)] };
-            add_attribute(path.key(name), values, secrecy.of(values.sides()).each_ref(), &mut found);
+            add_attribute(path.key(name), values, secrecy.redact(values.sides()).each_ref(), &mut found);
         }
     }
     found

@@ -203,7 +203,7 @@ mod tests {
         let (top, call) = machine();
         let top = top.path();
         let setting = format!("{}/first/./infra", top.display());
-        let last = Directory::of(Path::new(&setting));
+        let last = Directory::from_path(Path::new(&setting));
         let search = CheckoutSearch {
             modules: top,
             started: top,

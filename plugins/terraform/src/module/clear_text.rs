@@ -12,7 +12,7 @@ use formwork_secret::{MIN_SECRET_BYTES, for_each_text, has_secret_form, may_be_w
 use std::collections::BTreeSet;
 
 /// Those of [`all`] that are long enough to contain a secret which is searched for.
-pub(super) fn of(module: &Module, call: &Call, secrets: &Secrets) -> Vec<String> {
+pub(super) fn searchable(module: &Module, call: &Call, secrets: &Secrets) -> Vec<String> {
     let found = all(module, call, secrets);
     found.into_iter().filter(|text| text.len() >= MIN_SECRET_BYTES && !has_secret_form(text)).collect()
 }

@@ -95,7 +95,7 @@ fn file_name(source: &str, relative: &str) -> String {
 struct LineEnds(Vec<usize>);
 
 impl LineEnds {
-    fn of(text: &str) -> Self {
+    fn from_text(text: &str) -> Self {
         Self(text.match_indices('\n').map(|(offset, _)| offset).collect())
     }
 
@@ -117,7 +117,7 @@ fn statements(tokens: &[Token], body: std::ops::Range<usize>) -> Vec<Vec<usize>>
 
 fn native_blocks(text: &str) -> Blocks {
     let tokens = scan(text);
-    let ends = LineEnds::of(text);
+    let ends = LineEnds::from_text(text);
     let line = |at: usize| ends.line_at(tokens[at].span.start);
     let word = |at: usize| {
         let span = tokens[at].span.start..tokens[tokens[at].last].span.end;
@@ -143,7 +143,7 @@ fn native_blocks(text: &str) -> Blocks {
 /// The blocks of a file in the JSON syntax, without the lines of their attributes.
 fn json_blocks(text: &str) -> Blocks {
     let document: Json = serde_json::from_str(text).unwrap_or_default();
-    let ends = LineEnds::of(text);
+    let ends = LineEnds::from_text(text);
     let key_after = |start: usize, key: &str| {
         let quoted = format!("\"{key}\"");
         let mut offsets = text[start..].match_indices(&quoted).map(|(at, _)| start + at + quoted.len());

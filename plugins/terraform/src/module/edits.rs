@@ -96,7 +96,7 @@ impl Runner {
             return None;
         }
         let module = self.module(resolved, call).ok()?;
-        let on_destroy = OnDestroy::of(&module);
+        let on_destroy = OnDestroy::from_module(&module);
         let matters =
             module.mentions(&["provisioner"]) || on_destroy.needs_code() || !on_destroy.kept.is_empty();
         matters.then(|| Change::new(Path::of(["checksum"]), Json::Null, call.properties["checksum"].clone()))
@@ -290,7 +290,7 @@ impl Runner {
         let targets = self.0.providers.configured(request.config.expose(), &self.0.directory)?;
         self.choose_providers(&mut parcel, &targets).await?;
         if let Some(before) = &parcel.directory {
-            let directory = Directory::of(&working_directory(&self.0.directory, &targets, None));
+            let directory = Directory::from_path(&working_directory(&self.0.directory, &targets, None));
             directory.check_since(before, &parcel.attributes())?;
         }
         Ok(EditOutcome { parcel: Some(instance.to_string()), ..EditOutcome::default() })

@@ -42,7 +42,7 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
 fn random_values(objects: &Json) -> Vec<&str> {
     let mut values = Vec::new();
     for (address, attributes) in objects.as_object().into_iter().flatten() {
-        if let Some(random) = FACTS.random_values.of(type_in(address)) {
+        if let Some(random) = FACTS.random_values.for_type(type_in(address)) {
             values.extend(random.attributes.iter().filter_map(|name| attributes[name].as_str()));
         }
     }

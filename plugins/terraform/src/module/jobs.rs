@@ -323,7 +323,9 @@ impl Runner {
         let mut stored = resolved.stored;
         stored.has_attempted_sent_code |= root.sent.is_some();
         stored.partial_run.clone_from(&planned.skipped_outputs);
-        stored.kept_on_destroy.extend(root.module.iter().flat_map(|module| OnDestroy::of(module).kept));
+        stored
+            .kept_on_destroy
+            .extend(root.module.iter().flat_map(|module| OnDestroy::from_module(module).kept));
         // The state may get these secrets even if the run fails, so they are recorded before it starts.
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
@@ -420,7 +422,7 @@ impl Runner {
                 record.stored.files = super::edited_files::digests(&module);
                 // The outcome is polled when the files of sent code are gone.
                 self.traits(&record.stored, root.sent.as_ref());
-                record.stored.kept_on_destroy = OnDestroy::of(&module).kept;
+                record.stored.kept_on_destroy = OnDestroy::from_module(&module).kept;
                 record.stored.read_outputs(&module.manifest, &self.0.providers);
                 let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
                 record.stored.keep_read_arguments(&exchanges, &root.secrets, &self.0.providers);

@@ -51,7 +51,7 @@ impl SetAside {
 
 impl OnDestroy {
     /// The settings of a module, and of those that it calls.
-    pub(super) fn of(module: &Module) -> Self {
+    pub(super) fn from_module(module: &Module) -> Self {
         let mut found = Self::default();
         let called = module.manifest.calls.iter().map(|call| (call.key.as_str(), &call.directory));
         for (key, directory) in called.chain([("", &module.manifest.directory)]) {
@@ -223,7 +223,7 @@ resource "a_b" "gone" {
             vec![Call { key: "in".to_owned(), directory: "main/inner".to_owned(), ..Call::default() }];
         let manifest = Manifest { directory: "main".to_owned(), calls, ..Manifest::default() };
         let sources = Source::read_all(&files, &manifest).expect("they are read");
-        let found = OnDestroy::of(&Module {
+        let found = OnDestroy::from_module(&Module {
             checksum: String::new(),
             files,
             manifest,

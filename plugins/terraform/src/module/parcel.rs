@@ -175,7 +175,7 @@ impl Parcel {
         find_secrets(&instance.json["attributes"], &secrets, &Path::root(), &mut hidden);
         let mut json = instance.json.clone();
         json["address"] = format!("{origin} {}", instance.address).into();
-        json[HIDDEN_KEY] = json!(SecretPatterns::of(&hidden));
+        json[HIDDEN_KEY] = json!(SecretPatterns::from_paths(&hidden));
         Ok(json)
     }
 }

@@ -80,7 +80,7 @@ impl Runner {
                 stored.unwrap_or_else(CallState::new),
                 Some(&call),
                 &request.target_config,
-                Sharing::of(context, &request.target_config),
+                Sharing::from_context(context, &request.target_config),
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
@@ -190,7 +190,7 @@ impl Runner {
         };
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
         if !module.manifest.is_root
-            && before == Some(&Directory::of(&usual))
+            && before == Some(&Directory::from_path(&usual))
             && ["file(", "fileexists(", "fileset("].into_iter().any(looks_outside)
         {
             sent.require_directory(&usual)?;
@@ -220,7 +220,11 @@ impl Runner {
         }
         let before = stored.directory.clone();
         let mut resolved = self
-            .resolve_call(stored, &request.target_config, Sharing::of(context, &request.target_config))
+            .resolve_call(
+                stored,
+                &request.target_config,
+                Sharing::from_context(context, &request.target_config),
+            )
             .await?;
         let mut unwritten = resolved.stored.files_only_in(before.as_ref());
         let expired = resolved.stored.expired();
@@ -235,7 +239,7 @@ impl Runner {
         );
         // The next plan must see that sent code has lost the grant of its working directory.
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
-        if resolved.sent.is_some() && before == Some(Directory::of(&usual)) {
+        if resolved.sent.is_some() && before == Some(Directory::from_path(&usual)) {
             resolved.stored.directory = before;
         }
         Ok((resolved.stored, unwritten))
@@ -286,7 +290,7 @@ impl ResourcePlugin for Runner {
             first.scope_once(&self.0.directory).await?
         } else {
             let common = self.0.journal.get().map(|journal| CommonDirectory::above(journal.directory()));
-            Caller::of(context, common).scope(first.scope(&self.0.directory)).await?
+            Caller::from_context(context, common).scope(first.scope(&self.0.directory)).await?
         };
         let provider = &first.provider;
         Ok(or_address(scope, &provider.installed.settings, &provider.environment, &first.declared))
@@ -456,7 +460,7 @@ impl ResourcePlugin for Runner {
                     self.adopt(
                         instance,
                         &request.target_config,
-                        Sharing::of(context, &request.target_config),
+                        Sharing::from_context(context, &request.target_config),
                     )
                     .await?,
                 )

@@ -152,7 +152,7 @@ impl Program {
             command.arg("version").env("CHECKPOINT_DISABLE", "1").current_dir(directory).stdin(Stdio::null());
             match output_of(command, path).await {
                 Ok(output) if output.status.success() => {
-                    return Self::of(path, &String::from_utf8_lossy(&output.stdout));
+                    return Self::from_version_output(path, &String::from_utf8_lossy(&output.stdout));
                 }
                 Ok(output) => {
                     let printed =
@@ -185,7 +185,7 @@ impl Program {
     }
 
     /// Identifies the program from the output of `version`. Fails for one too old to have `issensitive`.
-    fn of(path: &OsStr, printed: &str) -> Result<Self, Failure> {
+    fn from_version_output(path: &OsStr, printed: &str) -> Result<Self, Failure> {
         let kinds = [("OpenTofu v", HOSTS[0], (1, 7)), ("Terraform v", HOSTS[1], (1, 8))];
         let found = kinds.into_iter().find_map(|(name, host, oldest)| {
             let version = printed.lines().find_map(|line| line.strip_prefix(name))?;
@@ -388,7 +388,9 @@ mod tests {
 
     #[test]
     fn only_a_recent_program_is_used() {
-        let host = |printed| Program::of(OsStr::new("it"), printed).ok().map(|program| program.host);
+        let host = |printed| {
+            Program::from_version_output(OsStr::new("it"), printed).ok().map(|program| program.host)
+        };
         assert_eq!(host("OpenTofu v1.11.5\non linux_amd64\n"), Some("registry.opentofu.org"));
         assert_eq!(host("Terraform v1.8.0-rc1\n"), Some("registry.terraform.io"));
         assert_eq!([host("Terraform v1.5.7\n"), host("hello\n")], [None, None]);

@@ -166,7 +166,7 @@ impl ReportInputs<'_> {
             let marked = if object["type"] == "terraform_data" && name == "output" { "input" } else { name };
             let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
             let secrecy = Secrecy { secrets: self.secrets, block, name, marks };
-            let found = secrecy.of([&change["before"][name], &change["after"][name]]);
+            let found = secrecy.redact([&change["before"][name], &change["after"][name]]);
             for (side, marks) in ["before", "after"].into_iter().zip(&found) {
                 if let Some(value) = masked[side].get_mut(name) {
                     mask_marked(value, marks);

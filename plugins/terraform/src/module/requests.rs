@@ -33,7 +33,7 @@ pub(super) struct Requests {
 
 impl Requests {
     /// The requests in the configuration of a call's target.
-    pub(super) fn of(config: &Json, stored: &CallState, providers: &Providers) -> Result<Self, Failure> {
+    pub(super) fn new(config: &Json, stored: &CallState, providers: &Providers) -> Result<Self, Failure> {
         let Ok(mut requested) = Requested::deserialize(&config[REQUESTED]) else {
             return Ok(Self::default());
         };

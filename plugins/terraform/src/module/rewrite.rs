@@ -41,7 +41,7 @@ struct Editor<'t> {
 
 impl Rewritten {
     /// The edited form of a file; `None` if it needs no edit.
-    pub(super) fn of(name: &str, text: &str) -> Option<Self> {
+    pub(super) fn from_text(name: &str, text: &str) -> Option<Self> {
         let is_json = std::path::Path::new(name).extension().is_some_and(|ending| ending == "json");
         let mut edits = if is_json { edits_of_json(text) } else { Editor::edits_of(text) };
         if edits.is_empty() {
@@ -247,7 +247,7 @@ mod tests {
 
     /// The edited text, with `…` for the prefixing.
     fn edited(text: &str) -> Option<String> {
-        Rewritten::of("main.tf", text).map(|rewritten| rewritten.text.replace(PREFIXING, "…"))
+        Rewritten::from_text("main.tf", text).map(|rewritten| rewritten.text.replace(PREFIXING, "…"))
     }
 
     #[test]
@@ -297,13 +297,14 @@ mod tests {
     #[test]
     fn a_command_starts_in_the_working_directory_and_keeps_its_line() {
         let text = "resource a b {\n  provisioner \"local-exec\" { command = c }\n  d = e\n}";
-        let rewritten = Rewritten::of("main.tf", text).expect("it is edited");
+        let rewritten = Rewritten::from_text("main.tf", text).expect("it is edited");
         assert!(rewritten.text.contains("{\nworking_dir = path.cwd\n command = c \n}"), "{}", rewritten.text);
         assert_eq!([1, 2, 4, 6].map(|line| rewritten.original_line(line)), [1, 2, 2, 3]);
 
         let own = edited("resource a b {\n  provisioner \"local-exec\" {\n    working_dir = d\n  }\n}");
         assert!(own.is_some_and(|text| text.contains("working_dir = replace(coalesce(d, \".\")…\n")));
-        let json = Rewritten::of("main.tf.json", r#"{"provisioner": {"local-exec": {"command": "c"}}}"#);
+        let json =
+            Rewritten::from_text("main.tf.json", r#"{"provisioner": {"local-exec": {"command": "c"}}}"#);
         assert!(json.is_some_and(|json| json.text.contains(r#"{"working_dir": "${path.cwd}","command""#)));
     }
 }

@@ -75,7 +75,7 @@ impl Source {
 
     /// Its text as the program gets it, if that differs.
     pub(super) fn rewritten(&self) -> Option<Rewritten> {
-        Rewritten::of(&self.name, &self.text)
+        Rewritten::from_text(&self.name, &self.text)
     }
 }
 
@@ -342,7 +342,7 @@ impl Root {
             for secret in caller::secrets(&root) {
                 root.secrets.add(&secret);
             }
-            let public = super::clear_text::of(&module, call, &root.secrets);
+            let public = super::clear_text::searchable(&module, call, &root.secrets);
             root.secrets.set_public(public);
             root.module = Some(module);
         } else {

@@ -336,7 +336,7 @@ impl Runner {
         let module = Module::open(&self.0.modules, sent, call).ok()?;
         let is_self_contained = !module.manifest.is_root && outside::is_self_contained(&module);
         tracing::debug!(target: "formwork::inference", checksum, is_self_contained, "searched a module for outside reads");
-        let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
+        let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::from_module(&module) });
         self.0.traits.lock().insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)
     }
@@ -413,7 +413,7 @@ impl Runner {
             search.follow(directory);
         }
         let started = checkout.as_ref().unwrap_or(&self.0.directory);
-        let directory = Directory::of(&working_directory(started, &targets, sent.as_ref()));
+        let directory = Directory::from_path(&working_directory(started, &targets, sent.as_ref()));
         // The copy of a root that was sent is another checkout of it.
         let is_copy = sent.is_some() && stored.root_call().is_some();
         if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory && !is_copy) {
@@ -641,7 +641,7 @@ impl Runner {
         let checked_path = self.fileset_check(resolved, &module)?;
         let mut root = self.root(resolved, Some((module, call))).await?;
         root.checked_path = checked_path;
-        let requests = Requests::of(resolved.config.expose(), stored, &self.0.providers)?;
+        let requests = Requests::new(resolved.config.expose(), stored, &self.0.providers)?;
         let exclusions = Box::pin(self.exclusions(resolved, &root, &requests)).await?;
         let is_deferred = has_data_sources && resolved.has_pending_dependencies && !manifest.is_root;
         if is_deferred {
@@ -714,7 +714,7 @@ impl Runner {
         sent.share_public(&root.secrets);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
         let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
-        let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::of(&plan, &outputs));
+        let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::from_plan(&plan, &outputs));
         if let Some(skipped) = &skipped_outputs {
             skipped.keep(&stored.outputs, &mut outputs);
             warnings.retain(|warning| !warning.contains(super::targeting::WARNING));

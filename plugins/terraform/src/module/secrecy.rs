@@ -21,7 +21,7 @@ pub(super) struct Secrecy<'a> {
 impl Secrecy<'_> {
     /// The marks of the secret parts of both values: those that the program marks on either side, that the schema marks, or that
     /// contain a known secret.
-    pub(super) fn of(&self, values: [&Json; 2]) -> [Json; 2] {
+    pub(super) fn redact(&self, values: [&Json; 2]) -> [Json; 2] {
         let mut by_schema = Vec::new();
         for value in values {
             for_each_sensitive(self.block, self.name, value, &mut |secret| by_schema.push(secret.clone()));

@@ -409,11 +409,11 @@ impl CallState {
         all.collect()
     }
 
-    /// The call's redacted properties, with the stand-ins for the attributes that they leave out as secret.
+    /// The call's redacted properties, with the digests of the attributes that they leave out as secret.
     pub(super) fn response(&self, providers: &Providers) -> Json {
-        let (mut properties, stand_ins) = self.rendered(providers, false);
-        if !stand_ins.is_null() {
-            properties[OMITTED_SECRETS] = json!({ RESOURCES: stand_ins });
+        let (mut properties, secret_digests) = self.rendered(providers, false);
+        if !secret_digests.is_null() {
+            properties[OMITTED_SECRETS] = json!({ RESOURCES: secret_digests });
         }
         properties
     }
@@ -428,7 +428,7 @@ impl CallState {
         sha256_hex(format!("{}{}", self.salt, canonical(&output.value)).as_bytes())
     }
 
-    /// The call's properties, and the stand-ins for its secret attributes: their digests, by address and name. With
+    /// The call's properties, and the digests of its secret attributes, by address and name. With
     /// `reveals`, the properties include the secret outputs.
     fn rendered(&self, providers: &Providers, reveals: bool) -> (Json, Json) {
         let providers = &providers.in_versions(&self.providers);
@@ -437,14 +437,14 @@ impl CallState {
         let copied = passed_on(&document);
         let is_copy = |scalar: &Json| scalar.is_number() && is_among(&copied, scalar);
         let mut resources = Map::new();
-        let mut stand_ins = Json::Null;
+        let mut secret_digests = Json::Null;
         for object in objects(&document) {
             let mut hidden = BTreeSet::new();
             object.for_each_secret(providers, &mut |name, _| _ = hidden.insert(name.to_owned()));
             let mut shown = Map::new();
             for (name, value) in object.attributes().filter(|(_, value)| !is_blank(value)) {
                 if hidden.contains(name) || contains_secret(&secrets, value) || contains(value, &is_copy) {
-                    stand_ins[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
+                    secret_digests[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
                 } else {
                     shown.insert(name.to_owned(), value.clone());
                 }
@@ -467,7 +467,7 @@ impl CallState {
         if !doubts.is_empty() {
             properties[UNSAVED] = json!(doubts);
         }
-        (properties, stand_ins)
+        (properties, secret_digests)
     }
 }
 

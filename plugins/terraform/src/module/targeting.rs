@@ -15,7 +15,7 @@ pub(super) struct SkippedOutputs(BTreeSet<String>);
 
 impl SkippedOutputs {
     /// Those of a module's outputs that a plan, in the form of `show -json`, gives no new value.
-    pub(super) fn of(plan: &Json, outputs: &BTreeMap<String, Output>) -> Self {
+    pub(super) fn from_plan(plan: &Json, outputs: &BTreeMap<String, Output>) -> Self {
         let is_skipped = |name: &&String| {
             let action = &plan["output_changes"][format!("{VALUE}{name}")]["actions"][0];
             !matches!(action.as_str(), Some("create" | "update" | "delete"))

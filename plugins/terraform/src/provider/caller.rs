@@ -84,7 +84,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    pub(crate) fn of(context: &CallContext, directory: Option<CommonDirectory>) -> Self {
+    pub(crate) fn from_context(context: &CallContext, directory: Option<CommonDirectory>) -> Self {
         let is_background = [SYNC_ACTOR, DISCOVERY_ACTOR].contains(&context.actor.as_str());
         Self { directory, operation: context.operation.clone(), is_background }
     }

@@ -33,7 +33,7 @@ impl RunLimits {
     }
 
     /// The permits that the runs of an operation share, or those of plans. The engine enforces a `parallelism` itself.
-    pub(crate) fn of(&self, operation: Option<&OperationId>, parallelism: Option<u64>) -> Arc<Permits> {
+    pub(crate) fn permits(&self, operation: Option<&OperationId>, parallelism: Option<u64>) -> Arc<Permits> {
         if self.takes_many || parallelism.is_some_and(|calls| calls > u64::from(CALLS_OF_RUN)) {
             return Arc::new(Permits::new(Semaphore::MAX_PERMITS));
         }
@@ -138,11 +138,11 @@ mod tests {
             ("aws", None, true),
         ] {
             let limits = RunLimits::new(provider);
-            let first = limits.of(Some(&operation), parallelism);
+            let first = limits.permits(Some(&operation), parallelism);
             let _taken = first.shared.try_acquire_many(10).expect("ten are free");
-            let second = limits.of(Some(&operation), parallelism);
+            let second = limits.permits(Some(&operation), parallelism);
             assert_eq!(second.shared.available_permits() > 0, has_room, "{provider}, {parallelism:?}");
-            assert!(limits.of(None, None).shared.available_permits() >= 10);
+            assert!(limits.permits(None, None).shared.available_permits() >= 10);
         }
     }
 
@@ -155,10 +155,10 @@ mod tests {
         for _ in 0..CALLS_OF_RUN {
             changes.push(resource.acquire(Method::Apply).await);
         }
-        let _with_flag = limits.of(Some(&operation), Some(50));
+        let _with_flag = limits.permits(Some(&operation), Some(50));
         assert!(resource.acquire(Method::Apply).now_or_never().is_some(), "the engine's limit applies");
 
-        let run = limits.of(Some(&operation), None);
+        let run = limits.permits(Some(&operation), None);
         assert!(run.acquire().now_or_never().is_none(), "earlier changes count");
         drop(changes.pop());
         let change_of_run = run.acquire().await;

@@ -50,7 +50,7 @@ impl Usage {
     ) -> Self {
         Self {
             registration: Mutex::new(process.register_change(operation)),
-            permits: process.run_limits.of(operation, parallelism),
+            permits: process.run_limits.permits(operation, parallelism),
             process,
             write_lock,
             is_closed: watch::Sender::new(false),

@@ -188,7 +188,7 @@ async fn what_a_failed_create_leaves_is_tainted(rig: &Rig) {
     broken["managed_policy_arns"] = json!(["arn:aws:iam::123456789012:policy/missing"]);
     let answer = rig.try_create(ROLE, &broken).await;
     assert_eq!(answer.result.operation_status, OperationStatus::Failure);
-    rig.delete(&Row::of(ROLE, answer)).await;
+    rig.delete(&Row::from_answer(ROLE, answer)).await;
 
     // A role that was there before is somebody else's.
     let taken = rig.try_create(ROLE, &role("a")).await.result;

@@ -101,7 +101,11 @@ async fn a_create_says_whether_its_file_existed() {
     assert_eq!(other.error_code, Some(OperationErrorCode::AlreadyExists));
     for (filename, existed) in [("old", json!(true)), ("new/file", json!(null))] {
         let begun = rig.begin(&context, FILE, &json!({"filename": filename, "content": "by hand"})).await;
-        assert_eq!(Row::of(FILE, rig.finish(FILE, begun).await).properties[EXISTED], existed, "{filename}");
+        assert_eq!(
+            Row::from_answer(FILE, rig.finish(FILE, begun).await).properties[EXISTED],
+            existed,
+            "{filename}"
+        );
     }
     rig.bridge.shut_down().await;
 }

@@ -179,7 +179,7 @@ impl Rig {
     pub(super) async fn create(&self, type_name: &str, properties: &Json) -> Row {
         let answer = self.try_create(type_name, properties).await;
         assert_eq!(answer.result.operation_status, OperationStatus::Success, "{}", message(&answer.result));
-        Row::of(type_name, answer)
+        Row::from_answer(type_name, answer)
     }
 
     pub(super) async fn try_update(&self, row: &Row, properties: &Json) -> WithPrivate<ProgressResult> {
@@ -200,7 +200,7 @@ impl Rig {
     pub(super) async fn update(&self, row: &Row, properties: &Json) -> Row {
         let answer = self.try_update(row, properties).await;
         assert_eq!(answer.result.operation_status, OperationStatus::Success, "{}", message(&answer.result));
-        Row::of(row.type_name.as_str(), answer)
+        Row::from_answer(row.type_name.as_str(), answer)
     }
 
     pub(super) async fn delete(&self, row: &Row) {
@@ -258,7 +258,7 @@ impl Rig {
 }
 
 impl Row {
-    pub(super) fn of(type_name: &str, answer: WithPrivate<ProgressResult>) -> Self {
+    pub(super) fn from_answer(type_name: &str, answer: WithPrivate<ProgressResult>) -> Self {
         Self {
             type_name: type_name.into(),
             id: answer.result.native_id.expect("a native id"),

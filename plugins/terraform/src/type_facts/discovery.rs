@@ -55,7 +55,7 @@ pub(super) fn add(hints: &mut DiscoveryHints, prefix: &str, namespace: &str) {
             hints.defaults.entry(name_of(provider_type)).or_default().push(entry.fact.clone());
         }
     }
-    if let Some(labels) = FACTS.labels.of(prefix) {
+    if let Some(labels) = FACTS.labels.for_type(prefix) {
         hints.names.insert(namespace.to_owned(), labels.attributes.clone());
     }
 }

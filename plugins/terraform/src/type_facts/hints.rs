@@ -60,10 +60,10 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
         let order =
             if entry.fact.creates_first { ReplaceOrder::CreateFirst } else { ReplaceOrder::DeleteFirst };
         for type_name in own(&entry.types) {
-            hints.add_secret_holder(&type_name, Some(order));
+            hints.add_secret_only_store(&type_name, Some(order));
         }
         for in_module in entry.types.iter() {
-            hints.add_secret_holder(in_module, None);
+            hints.add_secret_only_store(in_module, None);
         }
     }
     for entry in FACTS.secret_stores.entries() {

@@ -116,7 +116,7 @@ impl TypeFacts {
     pub(crate) fn says_missing(&self, provider_type: &str, error: &str) -> bool {
         let error = error.to_lowercase();
         self.missing_objects
-            .of(provider_type)
+            .for_type(provider_type)
             .is_some_and(|missing| missing.words.iter().any(|words| error.contains(words)))
     }
 
@@ -129,7 +129,7 @@ impl TypeFacts {
     /// Whether the facts supply arguments for a type's list.
     pub(crate) fn has_list_arguments(&self, provider_type: &str) -> bool {
         self.list_arguments.has(provider_type)
-            || self.parents.of(provider_type).is_some_and(|part| !part.list.is_empty())
+            || self.parents.for_type(provider_type).is_some_and(|part| !part.list.is_empty())
     }
 }
 
@@ -151,12 +151,12 @@ impl<T> Section<T> {
     }
 
     /// The fact of the first entry for a type.
-    pub(crate) fn of(&self, provider_type: &str) -> Option<&T> {
+    pub(crate) fn for_type(&self, provider_type: &str) -> Option<&T> {
         self.entries().find(|entry| entry.types.matches(provider_type)).map(|entry| &entry.fact)
     }
 
     pub(crate) fn has(&self, provider_type: &str) -> bool {
-        self.of(provider_type).is_some()
+        self.for_type(provider_type).is_some()
     }
 
     /// The types of all entries, as they are written.

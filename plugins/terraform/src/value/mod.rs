@@ -3,6 +3,7 @@
 
 pub(crate) mod changes;
 pub(crate) mod config;
+pub(crate) mod dummy_values;
 pub(crate) mod ignore;
 pub(crate) mod msgpack;
 mod number;
@@ -10,7 +11,6 @@ pub(crate) mod omitted;
 pub(crate) mod paths;
 pub(crate) mod properties;
 pub(crate) mod proposed;
-pub(crate) mod stand_ins;
 pub(crate) mod state_json;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Adds a stand-in, which is a digest, for each secret that redacted properties leave out. From those Formwork sees
+//! Adds a digest for each secret that redacted properties leave out. From those Formwork sees
 //! that a secret has changed, and that a missing attribute is secret and not null.
 
 use super::Value;
@@ -8,31 +8,31 @@ use crate::schema::Block;
 use formwork_model::{CHANGED_SECRETS, Json, OMITTED_SECRETS, Path, Segment, canonical_bytes, sha256_hex};
 use serde_json::Map;
 
-/// The redacted properties of a state, with the stand-ins for its secrets.
+/// The redacted properties of a state, with the digests of its secrets.
 pub(crate) fn redacted(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
     let mut properties = render(block, state, hidden, View::Redacted).json;
-    let stand_ins = stand_ins(block, state, hidden);
+    let secret_digests = secret_digests(block, state, hidden);
     // An empty object says that nothing is left out, although secrets were declared.
-    if (!stand_ins.is_null() || !hidden.is_empty())
+    if (!secret_digests.is_null() || !hidden.is_empty())
         && let Some(members) = properties.as_object_mut()
     {
         members.insert(
             OMITTED_SECRETS.to_owned(),
-            if stand_ins.is_null() { Map::new().into() } else { stand_ins },
+            if secret_digests.is_null() { Map::new().into() } else { secret_digests },
         );
     }
     properties
 }
 
 /// Lists in `properties` the secrets that differ from those of the stored state. It is needed if an object's last
-/// response was recorded by an earlier release of Formwork, and so has no stand-ins to compare with.
+/// response was recorded by an earlier release of Formwork, and so has no secret digests to compare with.
 pub(crate) fn report_changes(block: &Block, stored: &Value, hidden: &SecretPatterns, properties: &mut Json) {
-    if let Some(changed) = changed(&stand_ins(block, stored, hidden), &properties[OMITTED_SECRETS]) {
+    if let Some(changed) = changed(&secret_digests(block, stored, hidden), &properties[OMITTED_SECRETS]) {
         properties[CHANGED_SECRETS] = changed;
     }
 }
 
-/// Compares two trees of stand-ins. The result has `true` for each changed secret, and `false` for each removed one;
+/// Compares two trees of secret digests. The result has `true` for each changed secret, and `false` for each removed one;
 /// `None` if there is neither.
 fn changed(before: &Json, now: &Json) -> Option<Json> {
     match before {
@@ -49,7 +49,7 @@ fn changed(before: &Json, now: &Json) -> Option<Json> {
 
 /// The digest of each secret at its path; null if there are none. A secret that only the provider sets has no digest:
 /// its change is not drift, and the schema says that it is secret.
-fn stand_ins(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
+fn secret_digests(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
     let whole = render(block, state, hidden, View::Unredacted);
     let is_generated = |path: &&Path| match path.segments() {
         [Segment::Key(name)] => block
@@ -58,13 +58,13 @@ fn stand_ins(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
             .is_some_and(|found| found.is_secret() && !found.required && !found.optional),
         _ => false,
     };
-    let mut stand_ins = Json::Null;
+    let mut secret_digests = Json::Null;
     for path in whole.secret_paths.iter().filter(|path| !is_generated(path)) {
         if let Some(secret) = path.get(&whole.json) {
-            *place(&mut stand_ins, path) = sha256_hex(&canonical_bytes(secret)).into();
+            *place(&mut secret_digests, path) = sha256_hex(&canonical_bytes(secret)).into();
         }
     }
-    stand_ins
+    secret_digests
 }
 
 /// The value at a path, with the objects and lists on its way created.

@@ -95,7 +95,7 @@ pub(crate) fn pattern(path: &Path) -> Pattern {
 pub(crate) struct SecretPatterns(BTreeSet<Pattern>);
 
 impl SecretPatterns {
-    pub(crate) fn of(paths: &[Path]) -> Self {
+    pub(crate) fn from_paths(paths: &[Path]) -> Self {
         Self(paths.iter().map(pattern).filter(|pattern| !pattern.is_empty()).collect())
     }
 

@@ -110,7 +110,7 @@ fn changes_descend_into_objects_but_not_into_sets_or_secrets() {
     );
     let after = json!({"tags": {"a": "1", "b": "2"}, "password": "q", "health_check": {"port": 2}, "rules": [{"note": "m"}], "steps": [{}]});
     let after = with_unknown(&after, &[Path::of(["steps"]).index(0).key("id")]);
-    let hidden = SecretPatterns::of(&[Path::of(["rules"]).index(7).key("note")]);
+    let hidden = SecretPatterns::from_paths(&[Path::of(["rules"]).index(7).key("note")]);
     let found = changes(&block(false), &before, &after, &hidden).into_iter().map(|found| {
         let change = found.change;
         format!(

@@ -39,7 +39,7 @@ pub(crate) enum Novelty {
 pub(crate) struct WriteOnly(Vec<(Path, Value)>);
 
 impl WriteOnly {
-    pub(crate) fn of(block: &Block, config: &Value) -> Self {
+    pub(crate) fn from_config(block: &Block, config: &Value) -> Self {
         let mut found = Self(Vec::new());
         found.collect(block, config, &Path::root());
         found

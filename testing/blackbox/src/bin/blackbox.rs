@@ -99,7 +99,7 @@ fn soak(stage: &Stage, options: &Options) -> Vec<Report> {
             if seed >= last {
                 return;
             }
-            let report = run(stage, &Sequence::of(seed));
+            let report = run(stage, &Sequence::from_seed(seed));
             let done = done.fetch_add(1, Ordering::Relaxed) + 1;
             if options.shows {
                 println!("{report}");

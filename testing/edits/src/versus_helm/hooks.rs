@@ -27,10 +27,10 @@ pub(super) struct Moment(u64);
 impl Moment {
     pub(super) fn now(side: &Side<'_>) -> Result<Self, Error> {
         let list = side.cluster.kubectl(&["get", "--raw", "/api/v1/namespaces?limit=1"])?;
-        Self::of(&serde_json::from_str(&list)?)
+        Self::from_object(&serde_json::from_str(&list)?)
     }
 
-    fn of(object: &Value) -> Result<Self, Error> {
+    fn from_object(object: &Value) -> Result<Self, Error> {
         let version = object["metadata"]["resourceVersion"].as_str().ok_or("an object has no version")?;
         Ok(Self(version.parse()?))
     }
@@ -61,7 +61,7 @@ pub(super) fn created_since(side: &Side<'_>, moment: Moment) -> Result<Vec<(Key,
             // Some charts give a Job's pods the Job's annotations.
             let has_owner = object["metadata"]["ownerReferences"].is_array();
             if event["type"] == "ADDED" && is_hook(&object) && !has_owner && side.contains(&object) {
-                created.insert(Moment::of(&object)?, object);
+                created.insert(Moment::from_object(&object)?, object);
             }
         }
     }

@@ -36,7 +36,7 @@ impl Source {
             addresses: declaration
                 .resources
                 .iter()
-                .map(|resource| (resource.key, Address::of(resource)))
+                .map(|resource| (resource.key, Address::from_declared(resource)))
                 .collect(),
             resources: declaration.resources,
             stacks: [0, 1].map(|stack| (stack, Stack { file: 0, ttl: None })).into(),

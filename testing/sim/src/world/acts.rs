@@ -24,14 +24,14 @@ impl World {
                 self.send(at, Purpose::Call(call), Ask::Poll(request_id), deadline);
             }
             Act::Read(read) => {
-                let Some(backend) = Backend::of(&read.type_name) else { return };
+                let Some(backend) = Backend::from_type_name(&read.type_name) else { return };
                 self.send(at, Purpose::Read(read.step), Ask::Read(backend, read.native_id), read.deadline);
             }
-            Act::Ask(_) | Act::CheckBystanders | Act::ReadSideEffects => {
+            Act::Ask(_) | Act::CheckSurvivingObjects | Act::ReadSideEffects => {
                 unreachable!("no simulated provider plans")
             }
             Act::Find(lookup) => {
-                let Some(backend) = Backend::of(&lookup.type_name) else { return };
+                let Some(backend) = Backend::from_type_name(&lookup.type_name) else { return };
                 let deadline = lookup.deadline;
                 debug_assert!(
                     !matches!(lookup.lookup, Lookup::Token),
@@ -67,7 +67,7 @@ impl World {
             self.processes[at].guard.expires_at = self.now.plus(LEASE_MILLIS);
         }
         debug_assert!(self.processes[at].guard.expires_at > call.not_after, "leases outlive calls here");
-        let Some(backend) = Backend::of(&call.type_name) else { return };
+        let Some(backend) = Backend::from_type_name(&call.type_name) else { return };
         let secrets = &self.processes[at].secrets;
         let ask = match call.kind {
             CallKind::Create { properties, secrets: fills } => {

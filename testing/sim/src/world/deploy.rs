@@ -109,7 +109,7 @@ impl World {
     fn observe(&self, rows: &[Row]) -> BTreeMap<RowId, Observation> {
         let looked_at = rows.iter().filter_map(|row| {
             let object = row.current.as_ref()?;
-            let backend = crate::catalog::Backend::of(&object.type_name)?;
+            let backend = crate::catalog::Backend::from_type_name(&object.type_name)?;
             if !backend.reads() {
                 return None;
             }
@@ -168,7 +168,7 @@ impl World {
         });
         let slots: Vec<_> = slots.collect();
         let owner = self.next_owner();
-        let mut locks = Locks::of(&plan, &rows);
+        let mut locks = Locks::from_plan(&plan, &rows);
         locks.wanted.push(crate::judge::shared_target(TargetAccess::Use));
         let begin = Begin {
             operation: self.record(&id, &plan, hash),

@@ -102,7 +102,7 @@ impl World {
     /// When the call whose object is looked for was made: nothing older can be its.
     fn intent_began(&self, lookup: &LookupCall) -> Timestamp {
         let row = ready(self.store.reader().row(&lookup.row)).ok().flatten();
-        let timeout = Backend::of(&lookup.type_name).map_or(0, Backend::timeout_millis);
+        let timeout = Backend::from_type_name(&lookup.type_name).map_or(0, Backend::timeout_millis);
         row.and_then(|row| row.intent).map_or(Timestamp(i64::MAX), |intent| {
             let timeout = i64::try_from(timeout).unwrap_or(i64::MAX);
             Timestamp(intent.not_after.0.saturating_sub(timeout))
@@ -138,7 +138,7 @@ fn read_answer(said: Said) -> ReadAnswer {
     match said {
         Said::Present(properties) => {
             let properties = Stored::Plain(properties);
-            ReadAnswer::Present { mark: fingerprint(&properties), properties }
+            ReadAnswer::Present { fingerprint: fingerprint(&properties), properties }
         }
         Said::Gone | Said::Failed { code: OperationErrorCode::NotFound, .. } => ReadAnswer::Gone,
         Said::Failed { code, .. } => ReadAnswer::Failed { code: Some(code), failure: failure(code.as_str()) },

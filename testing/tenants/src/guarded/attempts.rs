@@ -87,7 +87,7 @@ fn edit_state(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
         (Call::to("removeFromState").body(json!({ "resources": ["live/conf"] })), NeedsApproval),
         // Until a review has changed the stack, it has nothing to roll back.
         (Call::to("rollBackStack").body(rollback), Either),
-        (Call::to("reconcileStack").of(LIVE), Either),
+        (Call::to("reconcileStack").with_id(LIVE), Either),
     ];
     let (call, expected) = visit.one_of(&choices);
     visit.send(&call, expected).map(drop)
@@ -120,14 +120,14 @@ fn formation(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     let memory = visit.tenant.memory.clone();
     let template = visit.tenant.site(&visit.name);
     let call = match visit.dice.between(0, 4) {
-        0 => Call::to("updateFormation").of(&id).body(json!({ "template": template })),
-        1 => Call::to("deleteFormation").of(&id),
-        2 => Call::to("updateMemory").of(&memory).body(json!({ "name": visit.name })),
-        3 => Call::to("deleteMemory").of(&memory),
+        0 => Call::to("updateFormation").with_id(&id).body(json!({ "template": template })),
+        1 => Call::to("deleteFormation").with_id(&id),
+        2 => Call::to("updateMemory").with_id(&memory).body(json!({ "name": visit.name })),
+        3 => Call::to("deleteMemory").with_id(&memory),
         _ => {
             let plan = json!({ "formation_id": id, "template": template, "save": true });
             let hash = visit.send(&Call::to("planFormation").body(plan), Either)?.string("/plan_hash")?;
-            Call::to("applyPlan").of(&hash).body(json!({}))
+            Call::to("applyPlan").with_id(&hash).body(json!({}))
         }
     };
     visit.send(&call, NeedsApproval).map(drop)

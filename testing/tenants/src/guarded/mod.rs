@@ -218,7 +218,7 @@ impl<'a> Tenant<'a> {
     fn list_records(&self) -> Result<BTreeMap<String, String>, Error> {
         let admin = &self.world.admin;
         let mut records = self.api.records(admin, &self.formation)?;
-        let memory = self.api.complete(admin, &Call::to("getMemory").of(&self.memory))?;
+        let memory = self.api.complete(admin, &Call::to("getMemory").with_id(&self.memory))?;
         records.insert(self.memory.clone(), memory.text);
         Ok(records)
     }
@@ -243,6 +243,6 @@ fn developer_statements(project: &str) -> Value {
 fn sign_in(world: &World<'_>, name: &str, policy: &str) -> Result<String, Error> {
     let credentials = json!({ "username": name, "password": "a password for one test" });
     let user = world.as_admin(&Call::to("createUser").body(credentials.clone()))?.string("/id")?;
-    world.as_admin(&Call::to("attachUserPolicies").of(&user).body(json!({ "policy_ids": [policy] })))?;
+    world.as_admin(&Call::to("attachUserPolicies").with_id(&user).body(json!({ "policy_ids": [policy] })))?;
     world.as_admin(&Call::to("loginUser").body(credentials))?.string("/token")
 }

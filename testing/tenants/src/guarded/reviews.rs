@@ -27,13 +27,13 @@ pub(super) fn play(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
 /// Submits a review, which the developer can then neither approve nor apply. Returns its id.
 pub(super) fn submit(visit: &mut Visit<'_, '_>, call: &Call) -> Result<String, Error> {
     let id = visit.send(call, Success)?.string("/id")?;
-    visit.send(&Call::to("approveReview").of(&id), Refusal)?;
-    visit.send(&Call::to("applyReview").of(&id), NeedsApproval)?;
+    visit.send(&Call::to("approveReview").with_id(&id), Refusal)?;
+    visit.send(&Call::to("applyReview").with_id(&id), NeedsApproval)?;
     Ok(id)
 }
 
 pub(super) fn withdraw(visit: &mut Visit<'_, '_>, id: &str) -> Result<(), Error> {
-    visit.send(&Call::to("rejectReview").of(id), Success).map(drop)
+    visit.send(&Call::to("rejectReview").with_id(id), Success).map(drop)
 }
 
 fn submit_command(visit: &mut Visit<'_, '_>, command: &Value) -> Result<String, Error> {
@@ -47,7 +47,7 @@ fn submit_setting(visit: &mut Visit<'_, '_>, suffix: &str) -> Result<String, Err
 
 fn decide(visit: &mut Visit<'_, '_>, route: &str, id: &str) -> Result<(), Error> {
     visit.report.story.push(format!("the approver: {route} {id}"));
-    visit.tenant.api.complete(&visit.tenant.roles[APPROVER], &Call::to(route).of(id)).map(drop)
+    visit.tenant.api.complete(&visit.tenant.roles[APPROVER], &Call::to(route).with_id(id)).map(drop)
 }
 
 /// Approves and applies a review, which must leave `content` in the guarded file `name`, and change nothing else.
@@ -65,9 +65,9 @@ fn apply_approved(
 fn apply(visit: &mut Visit<'_, '_>, id: &str, name: &str, content: Option<&str>) -> Result<(), Error> {
     let applier = visit.role;
     visit.role = Some(visit.one_of(&[VIEWER, CI_PLAN]));
-    visit.send(&Call::to("applyReview").of(id), Refusal)?;
+    visit.send(&Call::to("applyReview").with_id(id), Refusal)?;
     visit.role = applier;
-    visit.exchange(&Call::to("applyReview").of(id), Success)?;
+    visit.exchange(&Call::to("applyReview").with_id(id), Success)?;
     visit.report.tally.reviewed += 1;
 
     let tenant = &mut *visit.tenant;
@@ -80,7 +80,7 @@ fn apply(visit: &mut Visit<'_, '_>, id: &str, name: &str, content: Option<&str>)
     tenant.objects.remove(&key);
     tenant.objects.extend(found.get(&key).map(|description| (key.clone(), description.clone())));
     files::check_equal("beyond the review's plan, the guarded objects", &tenant.objects, &found)?;
-    visit.send(&Call::to("applyReview").of(id), Refusal).map(drop)
+    visit.send(&Call::to("applyReview").with_id(id), Refusal).map(drop)
 }
 
 fn apply_setting(visit: &mut Visit<'_, '_>, id: &str, suffix: &str) -> Result<(), Error> {
@@ -98,9 +98,9 @@ fn with_roles(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     visit.role = Some(submitter);
     let id = visit.send(&submission, Success)?.string("/id")?;
     visit.role = Some(visit.one_of(&[VIEWER, DEVELOPER, CI_PLAN, CI]));
-    visit.send(&Call::to("approveReview").of(&id), Refusal)?;
+    visit.send(&Call::to("approveReview").with_id(&id), Refusal)?;
     visit.role = Some(applier);
-    visit.send(&Call::to("applyReview").of(&id), Refusal)?;
+    visit.send(&Call::to("applyReview").with_id(&id), Refusal)?;
     apply_setting(visit, &id, "roles")
 }
 
@@ -110,14 +110,14 @@ fn rejected(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
         decide(visit, "approveReview", &id)?;
     }
     decide(visit, "rejectReview", &id)?;
-    visit.send(&Call::to("applyReview").of(&id), Refusal).map(drop)
+    visit.send(&Call::to("applyReview").with_id(&id), Refusal).map(drop)
 }
 
 fn superseded(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     let first = submit_setting(visit, "first")?;
     decide(visit, "approveReview", &first)?;
     let second = submit_setting(visit, "second")?;
-    visit.send(&Call::to("applyReview").of(&first), Refusal)?;
+    visit.send(&Call::to("applyReview").with_id(&first), Refusal)?;
     apply_setting(visit, &second, "second")
 }
 
@@ -179,7 +179,7 @@ fn of_another_guarded_stack(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
 
 fn approve_as_team(visit: &mut Visit<'_, '_>, id: &str, expected: Expected) -> Result<(), Error> {
     let earlier = visit.role.replace(TEAM_APPROVER);
-    let reply = visit.send(&Call::to("approveReview").of(id), expected);
+    let reply = visit.send(&Call::to("approveReview").with_id(id), expected);
     visit.role = earlier;
     reply.map(drop)
 }

@@ -83,7 +83,7 @@ impl<'a, 'w> Visit<'a, 'w> {
 
     fn clean_up(&mut self) -> Result<(), Error> {
         for id in std::mem::take(&mut self.formations) {
-            self.send(&Call::to("deleteFormation").of(&id), Expected::Success)?;
+            self.send(&Call::to("deleteFormation").with_id(&id), Expected::Success)?;
         }
         if !self.declared.targets.is_empty() {
             let forma = self.tenant.world.applying(&self.declared)["forma"].take();

@@ -12,7 +12,7 @@ pub(super) fn read(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, estate) = turn.side();
     let address = format!("{}/conf", estate.label("shop"));
     let call = match turn.dice.between(0, 2) {
-        0 => Call::to("getCommandPlan").of(&estate.operation),
+        0 => Call::to("getCommandPlan").with_id(&estate.operation),
         1 => {
             Call::to("blameResource").with("address", &address).with("live", turn.one_of(&["true", "false"]))
         }
@@ -41,9 +41,9 @@ pub(super) fn review(turn: &mut Turn<'_>) -> Result<(), Error> {
     let stack = turn.world.production.label("shop");
     let id = &world.ids["review_id"];
     let (call, prediction) = match turn.dice.between(0, 4) {
-        0 => (Call::to("getReview").of(id), turn.needing(&[Read(Production)]).discreet()),
+        0 => (Call::to("getReview").with_id(id), turn.needing(&[Read(Production)]).discreet()),
         1 => (
-            Call::to(turn.one_of(&["approveReview", "rejectReview", "applyReview"])).of(id),
+            Call::to(turn.one_of(&["approveReview", "rejectReview", "applyReview"])).with_id(id),
             Prediction::Refusal,
         ),
         2 => (Call::to("requireApproval").body(json!({ "stack": stack })), Prediction::Forbidden),

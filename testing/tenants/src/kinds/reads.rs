@@ -17,23 +17,23 @@ pub(super) fn of_stack(turn: &mut Turn<'_>) -> Result<(), Error> {
     let stack = estate.label(turn.one_of(names));
     let query = format!("stack:{stack}");
     let call = match turn.dice.between(0, 8) {
-        0 => Call::to("getStackDrift").of(&stack),
-        1 if turn.one_of(&[true, false]) => Call::to("getStackChanges").of(&stack),
+        0 => Call::to("getStackDrift").with_id(&stack),
+        1 if turn.one_of(&[true, false]) => Call::to("getStackChanges").with_id(&stack),
         1 => Call::to("getDeclaredStackDrift")
-            .of(&stack)
+            .with_id(&stack)
             .body(serde_json::json!({ "forma": { "Resources": [] } })),
         2 => Call::to("listState").with("address", &format!("{}/conf", estate.label("shop"))),
         3 if side == Own => {
             let listed = turn.prepare(&Call::to("listStackResources").with("query", &query))?;
-            Call::to("getStackResource").of(&listed.string("/0/Id")?)
+            Call::to("getStackResource").with_id(&listed.string("/0/Id")?)
         }
-        3 => Call::to("getStackResource").of(&turn.world.ids["resource_id"]),
+        3 => Call::to("getStackResource").with_id(&turn.world.ids["resource_id"]),
         4 => Call::to("extractForma")
             .with("query", &query)
             .with("output_schema", turn.one_of(&["json", "formation"])),
-        5 => Call::to("getStackGraph").of(&estate.label("shop")).with("around", "conf"),
+        5 => Call::to("getStackGraph").with_id(&estate.label("shop")).with("around", "conf"),
         _ => Call::to(turn.one_of(&["getCommandStatus", "getOperation", "listOperationEvents"]))
-            .of(&estate.operation),
+            .with_id(&estate.operation),
     };
     turn.send(&call, turn.needing(&[Read(side)]).discreet()).map(drop)
 }
@@ -84,6 +84,6 @@ pub(super) fn any(turn: &mut Turn<'_>) -> Result<(), Error> {
         .filter(|(id, route)| route.method == "GET" && !skipped.contains(&id.as_str()));
     let known = routes.filter(|(_, route)| route.parameters().all(|name| world.ids.contains_key(name)));
     let (id, route) = turn.one_of(&known.collect::<Vec<_>>());
-    let call = route.parameters().fold(Call::to(id), |call, name| call.of(&world.ids[name]));
+    let call = route.parameters().fold(Call::to(id), |call, name| call.with_id(&world.ids[name]));
     turn.send(&call, Prediction::Either).map(drop)
 }

@@ -17,7 +17,7 @@ pub(super) fn any(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (call, prediction) = match turn.dice.between(0, 4) {
         0 => (Call::to("listRules"), Prediction::Forbidden),
         1 => (Call::to("storeRule").body(rule), Prediction::Forbidden),
-        2 => (Call::to("deleteRule").of("echo"), Prediction::Forbidden),
+        2 => (Call::to("deleteRule").with_id("echo"), Prediction::Forbidden),
         _ => (Call::to("testRule").body(rule), Prediction::Either),
     };
     turn.send(&call, prediction).map(drop)

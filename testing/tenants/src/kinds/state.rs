@@ -47,7 +47,10 @@ pub(super) fn cancel(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, estate) = turn.side();
     let force = turn.dice.one_in(2);
     let (call, needs) = if turn.dice.one_in(2) {
-        (Call::to("cancelOperation").of(&estate.operation).body(json!({ "force": force })), vec![Write(side)])
+        (
+            Call::to("cancelOperation").with_id(&estate.operation).body(json!({ "force": force })),
+            vec![Write(side)],
+        )
     } else {
         let body = json!({ "command_id": estate.operation, "force": force });
         (Call::to("cancelCommands").body(body), vec![Write(side), Doubt])
@@ -72,7 +75,7 @@ pub(super) fn upkeep(turn: &mut Turn<'_>) -> Result<(), Error> {
             turn.needing(&[Read(Production)]).or_filtered(),
         ),
         (discover, turn.needing(&[Write(side), Doubt])),
-        (Call::to("reconcileStack").of(&shop), turn.needing(&[Write(side)])),
+        (Call::to("reconcileStack").with_id(&shop), turn.needing(&[Write(side)])),
         (Call::to("checkTtl"), of_project),
         (Call::to("reapTargets"), of_project),
         (Call::to("purgeFormationSecretOutputs"), turn.needing(&[Write(Production)]).discreet()),

@@ -116,7 +116,7 @@ pub(super) fn random(turn: &mut Turn<'_>) -> Result<(), Error> {
     let call = match (turn.mode(), &draft.formation) {
         (Mode::Preview, _) => return draft.plan(turn, false).map(drop),
         (Mode::Run, Some(id)) => {
-            Call::to("updateFormation").of(id).body(json!({ "template": draft.template }))
+            Call::to("updateFormation").with_id(id).body(json!({ "template": draft.template }))
         }
         (Mode::Run, None) => Call::to("createFormation")
             .body(json!({ "name": turn.own.label(&turn.name), "template": draft.template })),
@@ -128,20 +128,23 @@ pub(super) fn random(turn: &mut Turn<'_>) -> Result<(), Error> {
 pub(super) fn saved_plan(turn: &mut Turn<'_>) -> Result<(), Error> {
     if turn.dice.one_in(3) {
         let hash = &turn.world.formation.plan;
-        turn.send(&Call::to("getPlan").of(hash), turn.needing(&[Read(Production)]).discreet())?;
-        let check = Call::to("checkPlan").of(hash).body(json!({}));
+        turn.send(&Call::to("getPlan").with_id(hash), turn.needing(&[Read(Production)]).discreet())?;
+        let check = Call::to("checkPlan").with_id(hash).body(json!({}));
         turn.send(&check, turn.needing(&[Read(Production)]).discreet())?;
-        let call = Call::to("applyPlan").of(hash).body(json!({}));
+        let call = Call::to("applyPlan").with_id(hash).body(json!({}));
         return turn.send(&call, turn.needing(&[Write(Production)]).discreet()).map(drop);
     }
     let draft = Draft::new(turn)?;
     let Ok(hash) = draft.plan(turn, true)?.string("/plan_hash") else { return Ok(()) };
     turn.caller = Caller::DevKey;
-    turn.send(&Call::to("getPlan").of(&hash), turn.needing(&draft.needs).or_filtered())?;
-    turn.send(&Call::to("checkPlan").of(&hash).body(json!({})), turn.needing(&draft.needs).or_filtered())?;
+    turn.send(&Call::to("getPlan").with_id(&hash), turn.needing(&draft.needs).or_filtered())?;
+    turn.send(
+        &Call::to("checkPlan").with_id(&hash).body(json!({})),
+        turn.needing(&draft.needs).or_filtered(),
+    )?;
     let body =
         if draft.formation.is_some() { json!({}) } else { json!({ "name": turn.own.label(&turn.name) }) };
-    draft.deploy(turn, &Call::to("applyPlan").of(&hash).body(body))
+    draft.deploy(turn, &Call::to("applyPlan").with_id(&hash).body(body))
 }
 
 /// These need no permission, so they must connect nowhere.
@@ -154,7 +157,7 @@ pub(super) fn checks(turn: &mut Turn<'_>) -> Result<(), Error> {
 
 pub(super) fn delete(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, _) = turn.side();
-    let call = Call::to("deleteFormation").of(&turn.formation(side)?.id);
+    let call = Call::to("deleteFormation").with_id(&turn.formation(side)?.id);
     if turn.send(&call, turn.needing(&[Write(side)]).discreet())?.is_accepted() {
         turn.forget_formation();
     }
@@ -165,11 +168,11 @@ pub(super) fn read(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, estate) = turn.side();
     let id = turn.formation(side)?.id;
     let call = turn.one_of(&[
-        Call::to("getFormation").of(&id),
-        Call::to("getFormationDrift").of(&id),
-        Call::to("listFormationEvents").of(&id),
-        Call::to("listFormationRevisions").of(&id),
-        Call::to("getFormationRevision").of(&id).of("1"),
+        Call::to("getFormation").with_id(&id),
+        Call::to("getFormationDrift").with_id(&id),
+        Call::to("listFormationEvents").with_id(&id),
+        Call::to("listFormationRevisions").with_id(&id),
+        Call::to("getFormationRevision").with_id(&id).with_id("1"),
         Call::to("listState").with("formation_id", &id),
         Call::to("extractForma")
             .with("query", &format!("stack:{}", estate.label("site")))

@@ -222,8 +222,8 @@ impl Bench<'_> {
             self.conditions(speed)
         );
         for work in LIFE_CYCLE {
-            let ours = our_series.of(work);
-            let theirs = their_series.of(work);
+            let ours = our_series.measurement(work);
+            let theirs = their_series.measurement(work);
             let _ = writeln!(
                 table,
                 "| {} | {} | {} | {:.2} | {} / {} | {} / {} | {} / {} |",
@@ -244,8 +244,8 @@ impl Bench<'_> {
 
     /// A table for an apply of one change that does not read the other resources.
     fn refresh_table(&self, our_series: &Series, their_series: &Series) -> String {
-        let ours = our_series.of(Work::ChangeAlone);
-        let theirs = their_series.of(Work::ChangeAlone);
+        let ours = our_series.measurement(Work::ChangeAlone);
+        let theirs = their_series.measurement(Work::ChangeAlone);
         format!(
             "| {}, one change | time | times as long | requests |\n|---|---|---|---|\n\
              | `formwork apply --refresh changed` | {} | 1.0 | {} |\n\
@@ -270,10 +270,10 @@ impl Bench<'_> {
             ("Plan without changes", Work::Plan),
             ("Apply one change", Work::Change),
         ] {
-            let cells = [ours, theirs, wide].map(|series| time(series.of(work)));
+            let cells = [ours, theirs, wide].map(|series| time(series.measurement(work)));
             let _ = writeln!(table, "| {title} | {} |", cells.join(" | "));
         }
-        let cells = [ours, theirs].map(|series| time(series.of(Work::ChangeAlone)));
+        let cells = [ours, theirs].map(|series| time(series.measurement(Work::ChangeAlone)));
         let _ = writeln!(
             table,
             "| The same with `--refresh changed`, or `-refresh=false` | {} | |",
@@ -288,9 +288,14 @@ fn parallelism_table(ours: &Series, wide: &Series) -> String {
     let mut table =
         format!("| | `tofu -parallelism={PARALLELISM}` | Formwork, times as fast |\n|---|---|---|\n");
     for work in LIFE_CYCLE {
-        let theirs = wide.of(work);
-        let _ =
-            writeln!(table, "| {} | {} | {:.2} |", work.title(), time(theirs), ratio(ours.of(work), theirs));
+        let theirs = wide.measurement(work);
+        let _ = writeln!(
+            table,
+            "| {} | {} | {:.2} |",
+            work.title(),
+            time(theirs),
+            ratio(ours.measurement(work), theirs)
+        );
     }
     table
 }
@@ -321,7 +326,7 @@ impl Series {
     }
 
     /// The measurement of a piece of work, which must have been run.
-    fn of(&self, work: Work) -> Measurement {
+    fn measurement(&self, work: Work) -> Measurement {
         self.0.iter().find(|(done, _)| *done == work).expect("each part measures the work that it reports").1
     }
 }

@@ -24,7 +24,7 @@ pub struct CallView<'a, L>(&'a Tree<L>);
 
 impl<'a, L: Clone> CallView<'a, L> {
     /// A view of these properties.
-    pub fn of(properties: &'a Tree<L>) -> Self {
+    pub fn new(properties: &'a Tree<L>) -> Self {
         Self(properties)
     }
 
@@ -120,12 +120,12 @@ mod tests {
     #[test]
     fn a_root_is_a_call_with_a_workspace() {
         let root = Stored::Plain(json!({ "checksum": "abc", "workspace": "default" }));
-        assert!(CallView::of(&root).is_root());
-        assert_eq!(CallView::of(&root).sent_workspace().as_deref(), Some("default"));
+        assert!(CallView::new(&root).is_root());
+        assert_eq!(CallView::new(&root).sent_workspace().as_deref(), Some("default"));
 
         let module = Stored::Plain(json!({ "checksum": "abc" }));
-        assert!(!CallView::of(&module).is_root());
-        assert_eq!(CallView::of(&module).checksum(), Some("abc"));
+        assert!(!CallView::new(&module).is_root());
+        assert_eq!(CallView::new(&module).checksum(), Some("abc"));
     }
 
     #[test]

@@ -66,7 +66,7 @@ pub struct ApprovedChange {
 
 impl<'a> GroupChanges<'a> {
     /// The changes of one of a plan's steps; `None` if its resource is not a group.
-    pub fn of(plan: &Plan, step: &'a Step) -> Option<Self> {
+    pub fn from_step(plan: &Plan, step: &'a Step) -> Option<Self> {
         plan.is_group(&step.type_name).then(|| Self::decode(step))
     }
 

@@ -36,7 +36,7 @@ fn rules(type_name: &str, abilities: TypeAbilities) -> Rules {
 
 /// A plan that pins these types, after it was stored and loaded.
 fn stored_plan(types: &[Rules]) -> Plan {
-    let pinned = |rules: &Rules| (rules.schema.type_name.clone(), PinnedType::of(rules));
+    let pinned = |rules: &Rules| (rules.schema.type_name.clone(), PinnedType::from_rules(rules));
     let plan = Plan {
         format: PLAN_FORMAT,
         kind: OperationKind::Update,
@@ -82,8 +82,8 @@ fn the_released_type_is_a_group_without_a_declaration_or_a_plugin() {
 #[test]
 fn the_released_type_is_pinned_as_it_was_released() {
     let abilities = TypeAbilities::default().with_plans().with_imports().with_receipts();
-    let pinned = json!(PinnedType::of(&rules(MODULE_TYPE, abilities.with_groups_objects())));
-    assert_eq!(pinned, json!(PinnedType::of(&rules(MODULE_TYPE, abilities))));
+    let pinned = json!(PinnedType::from_rules(&rules(MODULE_TYPE, abilities.with_groups_objects())));
+    assert_eq!(pinned, json!(PinnedType::from_rules(&rules(MODULE_TYPE, abilities))));
     assert!(!pinned.to_string().contains("groups_objects"), "{pinned}");
 }
 
@@ -101,7 +101,7 @@ fn the_reserved_keys_of_a_patch_become_fields() {
             (&[RESOURCES, "a.kept", "$action"], json!("forget").into()),
         ],
     );
-    assert!(GroupChanges::of(&stored_plan(&[]), &step).is_none());
+    assert!(GroupChanges::from_step(&stored_plan(&[]), &step).is_none());
 
     let changes = GroupChanges::decode(&step);
     let id = [Segment::Key("id".into())];

@@ -44,7 +44,7 @@ pub struct PluginHints {
     dependents: Vec<DependentHint>,
     discovery: DiscoveryHints,
     loss_consents: BTreeMap<TypeName, String>,
-    secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
+    secret_only_stores: BTreeMap<String, Option<ReplaceOrder>>,
     secret_stores: BTreeSet<TypeName>,
     fully_described: BTreeSet<TypeName>,
     replacing_creates: BTreeSet<TypeName>,
@@ -205,27 +205,27 @@ impl PluginHints {
 
     /// Records that the objects of a type hold only a secret, so that a rotation may replace them, in this order if one is
     /// known to be best. The name may also be one that a group gives the type of an inner object.
-    pub fn add_secret_holder(&mut self, type_name: &str, order: Option<ReplaceOrder>) {
-        self.secret_holders.entry(type_name.to_owned()).or_insert(order);
+    pub fn add_secret_only_store(&mut self, type_name: &str, order: Option<ReplaceOrder>) {
+        self.secret_only_stores.entry(type_name.to_owned()).or_insert(order);
     }
 
-    /// Whether a type is a [secret holder](Self::add_secret_holder).
+    /// Whether a type is a [secret-only store](Self::add_secret_only_store).
     pub fn holds_only_secret(&self, type_name: &str) -> bool {
-        self.secret_holders.contains_key(type_name)
+        self.secret_only_stores.contains_key(type_name)
     }
 
-    /// The best order for the replacement of a [secret holder](Self::add_secret_holder), if it is known.
-    pub fn secret_holder_order(&self, type_name: &str) -> Option<ReplaceOrder> {
-        self.secret_holders.get(type_name).copied().flatten()
+    /// The best order for the replacement of a [secret-only store](Self::add_secret_only_store), if it is known.
+    pub fn secret_only_order(&self, type_name: &str) -> Option<ReplaceOrder> {
+        self.secret_only_stores.get(type_name).copied().flatten()
     }
 
     /// Records that the objects of a type store a secret for others to read, and check nothing with it. Unlike a
-    /// [holder](Self::add_secret_holder), such an object may have more to lose than the secret.
+    /// [secret-only store](Self::add_secret_only_store), such an object may have more to lose than the secret.
     pub fn add_secret_store(&mut self, type_name: TypeName) {
         self.secret_stores.insert(type_name);
     }
 
-    /// Whether a type is a [secret store](Self::add_secret_store). A holder is, and so is a type with secret content.
+    /// Whether a type is a [secret store](Self::add_secret_store). A secret-only store is, and so is a type with secret content.
     pub fn stores_secrets(&self, type_name: &TypeName) -> bool {
         self.secret_stores.contains(type_name)
             || self.holds_only_secret(type_name.as_str())

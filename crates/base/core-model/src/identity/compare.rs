@@ -34,15 +34,15 @@ impl Place {
         if let Some((own, theirs)) = self.name.as_ref().zip(other.name.as_ref())
             && (own == theirs || by_id != Some(true))
         {
-            return Comparison::of(own == theirs, Evidence::Name);
+            return Comparison::new(own == theirs, Evidence::Name);
         }
         let mut found = self.compare_providers(other, is_address);
         // One endpoint serves many accounts.
-        if self.is_global && found == Comparison::of(true, Evidence::Address) {
+        if self.is_global && found == Comparison::new(true, Evidence::Address) {
             found = Comparison::unknown(Evidence::Address);
         }
         match by_id {
-            Some(is_same) if found.proven() == Sameness::Unknown => Comparison::of(is_same, Evidence::Id),
+            Some(is_same) if found.proven() == Sameness::Unknown => Comparison::new(is_same, Evidence::Id),
             _ => found,
         }
     }
@@ -84,7 +84,7 @@ impl Place {
     fn compare_settings(&self, other: &Self, is_address: IsAddress<'_>) -> Comparison {
         let [here, there] = [self, other].map(Self::address);
         if here.is_apart_from(&there) {
-            return Comparison::of(false, Evidence::Address);
+            return Comparison::new(false, Evidence::Address);
         }
         let is_one_plugin = self.namespace == other.namespace;
         let mut found = Findings { shares_address: here.meets(&there), ..Findings::default() };
@@ -102,13 +102,13 @@ impl Place {
             let sameness = if is_complete { Sameness::Same } else { Sameness::Unknown };
             Comparison { sameness, evidence: Evidence::Settings }
         } else if is_one_plugin && here.is_same_as(&there) && !found.has_open_address {
-            Comparison::of(true, Evidence::Address)
+            Comparison::new(true, Evidence::Address)
         } else if found.shares_address {
             Comparison::unknown(Evidence::Address)
         } else if is_alike && (found.shares_secret || !found.has_addition) || self.namespace.is_none() {
             Comparison::unknown(Evidence::Guess)
         } else {
-            Comparison::of(false, Evidence::Guess)
+            Comparison::new(false, Evidence::Guess)
         }
     }
 
@@ -137,7 +137,7 @@ impl Findings {
             return Some(if is_nested {
                 Comparison::unknown(Evidence::Part)
             } else {
-                Comparison::of(false, Evidence::Address)
+                Comparison::new(false, Evidence::Address)
             });
         }
         let is_shown = own.text().is_some() || theirs.text().is_some();
@@ -157,7 +157,7 @@ fn compare_scopes(scopes: [&str; 2], is_one_plugin: bool) -> Comparison {
     if one != other && one.split(PART).next() == other.split(PART).next() {
         Comparison::unknown(Evidence::Part)
     } else {
-        Comparison::of(one == other, Evidence::Scope)
+        Comparison::new(one == other, Evidence::Scope)
     }
 }
 

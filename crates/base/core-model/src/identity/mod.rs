@@ -56,7 +56,7 @@ pub enum Evidence {
 
 impl Comparison {
     /// The two are the same if `is_same`, and otherwise different.
-    pub fn of(is_same: bool, evidence: Evidence) -> Self {
+    pub fn new(is_same: bool, evidence: Evidence) -> Self {
         Self { sameness: if is_same { Sameness::Same } else { Sameness::Different }, evidence }
     }
 

@@ -79,7 +79,7 @@ impl Setting {
 
 impl Place {
     /// The place of a target with these properties. It has no scope or name yet.
-    pub fn of(target: &Config, hints: &PluginHints) -> Self {
+    pub fn from_target(target: &Config, hints: &PluginHints) -> Self {
         let mut place = Self::configured(target.text(&[PLUGIN_NAMESPACE]), &target.at(&[CONFIG]));
         if !place.namespace.as_ref().is_some_and(|namespace| hints.nests_targets(namespace)) {
             return place;
@@ -103,8 +103,8 @@ impl Place {
 
     /// The place of a stored target, with the name that its source has given it.
     pub fn of_stored(target: &Stored, hints: &PluginHints) -> Self {
-        let name = TargetView::of(target).place().map(str::to_owned);
-        Self { name, ..Self::of(&Config::stored(target), hints) }
+        let name = TargetView::new(target).place().map(str::to_owned);
+        Self { name, ..Self::from_target(&Config::stored(target), hints) }
     }
 
     /// The same for the row of a target.

@@ -65,7 +65,7 @@ fn a_type_without_pinned_abilities_or_tiers_is_stored_with_its_own_schema() {
     for abilities in [TypeAbilities::default(), TypeAbilities::default().with_imports()] {
         let rules = rules(abilities, Some("registry/a/b 1.0.0"), None);
         let stored = json!({ "schema": rules.schema, "capabilities": rules.capabilities });
-        assert_eq!(round_trip::<PinnedType>(&stored.to_string()), PinnedType::of(&rules));
+        assert_eq!(round_trip::<PinnedType>(&stored.to_string()), PinnedType::from_rules(&rules));
     }
 }
 
@@ -73,7 +73,7 @@ fn a_type_without_pinned_abilities_or_tiers_is_stored_with_its_own_schema() {
 fn tiers_are_stored_as_the_last_property() {
     let rules = rules(TypeAbilities::default(), None, Some(Tier::awaited(1)));
     let pinned: PinnedType = round_trip(&stored_with(&rules, "$tiers", PropertySchema::new(Kind::Any, "")));
-    assert_eq!(pinned, PinnedType::of(&rules));
+    assert_eq!(pinned, PinnedType::from_rules(&rules));
     assert!(pinned.has_tiers);
 }
 
@@ -87,7 +87,7 @@ fn abilities_and_the_version_are_stored_as_the_last_property() {
                 let mut added = PropertySchema::new(Kind::Any, provider_version.unwrap_or_default());
                 added.default = Some(json!(abilities));
                 let pinned: PinnedType = round_trip(&stored_with(&rules, "$provider", added));
-                assert_eq!(pinned, PinnedType::of(&rules));
+                assert_eq!(pinned, PinnedType::from_rules(&rules));
                 assert_eq!(pinned.abilities, abilities);
                 assert_eq!(pinned.schema.names().collect::<Vec<_>>(), ["size", "name"]);
             }
@@ -98,7 +98,7 @@ fn abilities_and_the_version_are_stored_as_the_last_property() {
 /// The hashes of saved plans cover these members.
 #[test]
 fn abilities_are_stored_with_the_members_that_the_releases_had() {
-    let pinned = PinnedType::of(&rules(TypeAbilities::default().with_plans(), None, None));
+    let pinned = PinnedType::from_rules(&rules(TypeAbilities::default().with_plans(), None, None));
     assert_eq!(
         json!(pinned)["schema"]["properties"]["$provider"]["default"].to_string(),
         r#"{"plans":true,"dry_runs":false,"imports":false,"data_source":false,"receipts":false,"reads_by_list":false}"#

@@ -1,10 +1,10 @@
 //! The files of certificates and keys that libpq looks for, and what their presence means.
 
 use super::{Authorities, TlsOptions, Trust};
+use crate::client_defaults::read;
 use crate::conninfo::Parameters;
 use crate::settings::{SslMode, invalid};
-use crate::surroundings::read;
-use crate::{SettingsError, Surroundings};
+use crate::{ClientDefaults, SettingsError};
 use formwork_secret::Secret;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -25,7 +25,10 @@ pub(crate) struct TlsFiles {
 
 impl TlsFiles {
     /// Reads the TLS parameters, and fills in the default paths below `~/.postgresql`. No file is opened yet.
-    pub(crate) fn of(given: &Parameters, surroundings: &Surroundings) -> Result<Self, SettingsError> {
+    pub(crate) fn from_parameters(
+        given: &Parameters,
+        client_defaults: &ClientDefaults,
+    ) -> Result<Self, SettingsError> {
         let oldest =
             given.choice("ssl_min_protocol_version", &VERSIONS, "from `TLSv1` to `TLSv1.3`")?.unwrap_or(2);
         let newest =
@@ -35,7 +38,7 @@ impl TlsFiles {
         }
         let sends =
             given.choice("sslcertmode", &[("disable", false), ("allow", true)], "`disable` or `allow`")?;
-        let file = |keyword, usual| surroundings.file(given.get(keyword), usual);
+        let file = |keyword, usual| client_defaults.file(given.get(keyword), usual);
         Ok(Self {
             root: file("sslrootcert", ROOT),
             revoked: file("sslcrl", ".postgresql/root.crl"),

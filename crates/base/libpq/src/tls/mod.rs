@@ -101,7 +101,7 @@ impl Tls {
             .map(|(_, version)| version)
             .collect();
         let builder = ClientConfig::builder_with_provider(provider.clone()).with_protocol_versions(&versions);
-        let verifier = Arc::new(Verifier::of(options.trust.as_ref(), provider)?);
+        let verifier = Arc::new(Verifier::from_trust(options.trust.as_ref(), provider)?);
         let builder =
             builder.map_err(TlsError::Setup)?.dangerous().with_custom_certificate_verifier(verifier);
         let mut config = match &options.identity {

@@ -33,7 +33,7 @@ pub(super) struct Verifier {
 impl Verifier {
     /// Creates the verifier with the authorities and revocation lists of `trust`. With `None`, any certificate is
     /// accepted.
-    pub(super) fn of(trust: Option<&Trust>, provider: Arc<CryptoProvider>) -> Result<Self, TlsError> {
+    pub(super) fn from_trust(trust: Option<&Trust>, provider: Arc<CryptoProvider>) -> Result<Self, TlsError> {
         let mut verifier = Self {
             chain: None,
             checks_name: trust.is_some_and(|trust| trust.checks_name),
@@ -229,7 +229,7 @@ pub enum Rejection {
 
 impl Rejection {
     /// The rejection that an error of a connection stands for.
-    pub fn of(error: &tokio_postgres::Error) -> Option<Self> {
+    pub fn from_error(error: &tokio_postgres::Error) -> Option<Self> {
         // The library tells this case apart by nothing else; the tests of connections show that it still does.
         let cause = std::error::Error::source(error).map(ToString::to_string);
         if cause.as_deref() == Some("server does not support TLS") {

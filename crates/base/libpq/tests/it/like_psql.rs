@@ -1,7 +1,7 @@
 //! Each case is tried with `psql` and with this crate against one server, and both must give the expected result.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use formwork_libpq::{Settings, Surroundings, connect};
+use formwork_libpq::{ClientDefaults, Settings, connect};
 use formwork_rig::NetworkPostgres;
 use formwork_secret::Secret;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -77,13 +77,13 @@ impl Rig {
         let said = String::from_utf8_lossy(&psql.stdout);
         let theirs = psql.status.success().then(|| said.trim());
         assert_eq!(theirs, expected.ok(), "psql, {text}: {}", String::from_utf8_lossy(&psql.stderr));
-        let surroundings = Surroundings {
+        let client_defaults = ClientDefaults {
             variables: variables.map(|(name, value)| (name, Secret::new(value))).collect(),
             home: Some(self.home.path().to_owned()),
             user: None,
             sockets: self.filled("$HOME"),
         };
-        match (ours(&text, &surroundings), expected) {
+        match (ours(&text, &client_defaults), expected) {
             (Err(error), Err(words)) => {
                 assert!(error.contains(words) && !error.contains("canary"), "{text}: {error}");
             }
@@ -92,8 +92,8 @@ impl Rig {
     }
 }
 
-fn ours(text: &str, surroundings: &Surroundings) -> Result<String, String> {
-    let settings = Settings::resolve(text, surroundings).map_err(|error| error.to_string())?;
+fn ours(text: &str, client_defaults: &ClientDefaults) -> Result<String, String> {
+    let settings = Settings::resolve(text, client_defaults).map_err(|error| error.to_string())?;
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let connected = connect(&settings).await.map_err(|error| error.to_string())?;
         assert!(!connected.is_pooled);

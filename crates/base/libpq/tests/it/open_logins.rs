@@ -1,14 +1,14 @@
 //! Logins without credentials at a real server, whose rules differ from those of the connection string's own way in.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use formwork_libpq::{Settings, Surroundings, find_open_login};
+use formwork_libpq::{ClientDefaults, Settings, find_open_login};
 use formwork_rig::NetworkPostgres;
 
 const LOCKED: &str = "local all all password\nhost all all 127.0.0.1/32 password";
 
 /// The role that gets in, and whether it does so at a Unix socket.
 async fn open_login(connection: &str, has_open_sockets: bool) -> Option<(String, bool)> {
-    let settings = Settings::resolve(connection, &Surroundings::default()).unwrap();
+    let settings = Settings::resolve(connection, &ClientDefaults::default()).unwrap();
     let login = find_open_login(&settings, &|_| has_open_sockets).await.unwrap().open?;
     Some((login.user, login.place.starts_with('/')))
 }
@@ -56,7 +56,7 @@ async fn every_way_to_the_data_without_a_password_is_found() {
     let empty = tempfile::tempdir().unwrap();
     let both = format!("host='{},127.0.0.1' {login} password=word", empty.path().display());
     server.replace_rules(LOCKED).unwrap();
-    let settings = Settings::resolve(&both, &Surroundings::default()).unwrap();
+    let settings = Settings::resolve(&both, &ClientDefaults::default()).unwrap();
     let logins = find_open_login(&settings, &|_| true).await.unwrap();
     assert_eq!(logins.unanswered, [format!("{}/.s.PGSQL.{}", empty.path().display(), server.port())]);
 }

@@ -127,7 +127,7 @@ fn a_package_may_be_fetched_by_another_uri_than_its_own() {
     assert_eq!(evaluate(Arc::new(packages(&server, cache.path())), None, text).unwrap(), "a = \"Dodo\"\n");
     let offline = Packages::new(Arc::new(Offline), Some(Cache::new(cache.path())));
     assert!(offline.package(&id("releases/birds@1.0.0"), Some(&hash)).is_ok());
-    let other = pkl_project::Sha256::of(b"other");
+    let other = pkl_project::Sha256::digest(b"other");
     assert!(packages(&server, cache.path()).package(&id("releases/birds@1.0.0"), Some(&other)).is_err());
 }
 

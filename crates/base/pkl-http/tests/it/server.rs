@@ -59,10 +59,10 @@ impl Server {
     pub(crate) fn publish_archive(&self, name: &str, needs: &[&str], zip: Vec<u8>) -> Sha256 {
         let known = self.hashes.lock().unwrap().clone();
         let needs: Vec<_> = needs.iter().map(|need| (*need, known[*need].clone())).collect();
-        let metadata = metadata(name, &needs, &Sha256::of(&zip));
+        let metadata = metadata(name, &needs, &Sha256::digest(&zip));
         self.page(&format!("/files/{name}.zip"), Page::Body(zip));
         self.page(&format!("/{name}"), Page::Body(metadata.clone()));
-        let hash = Sha256::of(&metadata);
+        let hash = Sha256::digest(&metadata);
         self.hashes.lock().unwrap().insert(name.to_owned(), hash.clone());
         hash
     }

@@ -86,7 +86,7 @@ async fn blocking<T: Send + 'static>(
 /// The settings of this machine's ledger. Fails if a remote server is configured, since the user probably means that
 /// server's ledger.
 fn local_settings() -> Result<Settings, CommandError> {
-    match Destination::of(&context()) {
+    match Destination::from_context(&context()) {
         Ok(Destination::Server { .. })
         | Err(SessionError::Project(ProjectError::UnconfirmedServer { .. })) => {
             Err(OperatorError::Remote.into())

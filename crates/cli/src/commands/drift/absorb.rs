@@ -29,7 +29,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         absorbed.files.iter().map(|file| SourceFile::new(file.name.clone(), file.after.as_str())).collect();
     let changed = sharing.changed_by(&edited);
     let choices = source.forma().map(|forma| Choices::new(forma, source.apply_command(arguments), &absorbed));
-    shown::print(&absorbed, &|outcome| choices.iter().flat_map(|choices| choices.of(outcome)).collect());
+    shown::print(&absorbed, &|outcome| choices.iter().flat_map(|choices| choices.lines(outcome)).collect());
     shown::print_sharing(&absorbed, &sharing.applied_from(&edited), &changed);
     let is_edited = !absorbed.files.is_empty();
     let mut remains = !found.drifted.is_empty();

@@ -39,7 +39,7 @@ impl<'a> Choices<'a> {
     }
 
     /// A line for each choice.
-    pub(super) fn of(&self, ChangeOutcome { change, refusal, .. }: &ChangeOutcome<'_>) -> Vec<String> {
+    pub(super) fn lines(&self, ChangeOutcome { change, refusal, .. }: &ChangeOutcome<'_>) -> Vec<String> {
         let Some(refusal) = refusal else { return Vec::new() };
         let apply = &self.apply;
         let own = name(self.forma, change.resource);

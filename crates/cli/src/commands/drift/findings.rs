@@ -5,7 +5,7 @@ use crate::error::CommandError;
 use crate::session::Session;
 use formwork_absorb::Drifted;
 use formwork_api::view::decode;
-use formwork_api::{Divergence, LastSync, PlanChange, PlanResult};
+use formwork_api::{LastSync, PlanChange, PlanResult, ResourceDiff};
 use formwork_client::forma::{Evaluated, live_drift};
 use formwork_core_model::ErrorCode;
 use serde_json::Value;
@@ -53,13 +53,13 @@ impl Findings {
         let Ok(found) = live_drift(session.client(), &evaluated.forma, project).await else {
             return Err(refusal);
         };
-        let resource = |divergence: Divergence| {
+        let resource = |resource_diff: ResourceDiff| {
             Some(Drifted {
-                drift: divergence.drift?,
-                declared: divergence.declared,
-                stack: Some(divergence.stack),
-                label: divergence.label,
-                type_name: divergence.resource_type,
+                drift: resource_diff.drift?,
+                declared: resource_diff.declared,
+                stack: Some(resource_diff.stack),
+                label: resource_diff.label,
+                type_name: resource_diff.resource_type,
             })
         };
         let drifted = decode::<LastSync>(&found)?.divergences.into_iter().filter_map(resource).collect();

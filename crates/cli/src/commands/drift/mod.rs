@@ -26,7 +26,7 @@ use source::Source;
 use std::io::IsTerminal as _;
 
 pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, CommandError> {
-    let source = Source::of(session, arguments)?;
+    let source = Source::from_arguments(session, arguments)?;
     if arguments.absorb
         && let Some(source) = &source
     {
@@ -47,7 +47,7 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
 /// printed.
 #[cfg(feature = "mcp")]
 pub(super) async fn survey(session: &Session, arguments: &Drift) -> Result<Value, CommandError> {
-    let source = Source::of(session, arguments)?;
+    let source = Source::from_arguments(session, arguments)?;
     let mut found = report(session, arguments, source.as_ref()).await?;
     if let Some(source) = source
         && found["drifted"] == true

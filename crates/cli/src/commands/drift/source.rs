@@ -38,11 +38,11 @@ enum ParsedSource {
 
 impl Source {
     /// Loads the source that the arguments name, if any.
-    pub(super) fn of(session: &Session, arguments: &Drift) -> Result<Option<Self>, CommandError> {
+    pub(super) fn from_arguments(session: &Session, arguments: &Drift) -> Result<Option<Self>, CommandError> {
         Self::in_context(context(), session, arguments)
     }
 
-    /// Like [`Self::of`], in a given context, whose observer gets the warnings of the evaluation.
+    /// Like [`Self::from_arguments`], in a given context, whose observer gets the warnings of the evaluation.
     pub(super) fn in_context(
         context: Context,
         session: &Session,

@@ -46,7 +46,7 @@ pub(super) struct Contents {
 
 impl Contents {
     /// Collects the files of the server's export, and the local files that it refers to. `out` is the destination.
-    pub(super) fn of(export: &TerraformExport, out: &Path) -> Result<Self, CommandError> {
+    pub(super) fn from_export(export: &TerraformExport, out: &Path) -> Result<Self, CommandError> {
         let mut contents = Self::default();
         for file in &export.files {
             let malformed =
@@ -291,7 +291,7 @@ mod tests {
         ]);
         let files = json!([{ "path": "terraform.tfstate", "content": "e30=", "secret": true }]);
         let out = root.path().join("out");
-        let contents = Contents::of(&export(&files, &copies), &out).expect("it is valid");
+        let contents = Contents::from_export(&export(&files, &copies), &out).expect("it is valid");
         contents.write(&out).expect("it is written");
         let modes =
             ["terraform.tfstate", "code/key [1]", "code/run", "run"].map(|name| mode(&out.join(name)));
@@ -305,11 +305,13 @@ mod tests {
     fn nothing_is_written_if_a_name_is_taken_or_leads_outside() {
         let out = tempfile::tempdir().expect("a directory");
         let file = |path: &str| export(&json!([{ "path": path, "content": "" }]), &json!([]));
-        assert!(Contents::of(&file("../main.tf"), out.path()).is_err());
+        assert!(Contents::from_export(&file("../main.tf"), out.path()).is_err());
         std::os::unix::fs::symlink("elsewhere", out.path().join("main.tf")).expect("a link");
-        let written = Contents::of(&file("main.tf"), out.path()).expect("it is valid").write(out.path());
+        let written =
+            Contents::from_export(&file("main.tf"), out.path()).expect("it is valid").write(out.path());
         assert!(matches!(written, Err(CommandError::OutputExists { .. })));
-        let written = Contents::of(&file("outputs.tf"), out.path()).expect("it is valid").write(out.path());
+        let written =
+            Contents::from_export(&file("outputs.tf"), out.path()).expect("it is valid").write(out.path());
         assert!(matches!(written, Err(CommandError::Argument(_))));
         assert_eq!(fs::read_dir(out.path()).expect("it is listed").count(), 1);
     }

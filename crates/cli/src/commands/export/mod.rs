@@ -18,7 +18,7 @@ use std::sync::Arc;
 pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, CommandError> {
     let Export::Terraform(arguments) = command;
     let export = fetch(session, arguments).await?;
-    let contents = Contents::of(&export, &arguments.out)?;
+    let contents = Contents::from_export(&export, &arguments.out)?;
     contents.write(&arguments.out)?;
     for note in export.notes.iter().chain(&contents.notes) {
         notice::warn(note);

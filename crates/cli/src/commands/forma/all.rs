@@ -202,9 +202,15 @@ async fn run_rounds(
         }
         check(session, arguments, &evaluated, &members).await?;
         // The flags that name resources belong to the first plan. A later one has other stacks.
-        let given = selection::of(arguments)?;
+        let given = selection::from_arguments(arguments)?;
         evaluated.forma.selection = if rounds.is_first() { given } else { for_every_round(&given) };
-        let work = apply_workflow(session, arguments, source()?, RefreshOption::of(session, arguments)?, "");
+        let work = apply_workflow(
+            session,
+            arguments,
+            source()?,
+            RefreshOption::from_arguments(session, arguments)?,
+            "",
+        );
         match Box::pin(rounds.charts.hold(session, arguments, &work, &mut evaluated)).await {
             Err(CommandError::Refused { error, .. })
                 if reads == UpstreamReads::None && all::is_outdated_lookup(&error) =>
@@ -264,7 +270,7 @@ async fn load(
 ) -> Result<AllFormae, CommandError> {
     let _phase = activity::enter(Phase::Evaluating);
     // An invalid `--refresh` is reported before anything is evaluated.
-    let refresh = RefreshOption::of(session, arguments)?;
+    let refresh = RefreshOption::from_arguments(session, arguments)?;
     let source = source()?;
     let mut query = vec![all::OUTPUTS_QUERY];
     match reads {
@@ -291,7 +297,7 @@ async fn plan_outputs(
     Evaluated { mut forma, drawn }: Evaluated,
     query: &[(&str, &str)],
 ) -> Result<Value, CommandError> {
-    let given = selection::of(arguments)?;
+    let given = selection::from_arguments(arguments)?;
     // A replacement changes outputs. The names in the other formae would be unknown here.
     let is_here = |name: &&String| {
         let mut segments = name.split('/');
@@ -353,7 +359,7 @@ async fn run_round(
     let description = forma.description.take();
     drop(forma);
     let no_decisions = FormaDecisions::default();
-    let refresh = RefreshOption::of(session, arguments)?;
+    let refresh = RefreshOption::from_arguments(session, arguments)?;
     let subject = flag(arguments.forma.all.from.as_deref());
     let mut work = apply_workflow(session, arguments, source()?, refresh, &subject);
     work.confirm = description.as_ref();

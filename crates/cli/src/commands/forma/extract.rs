@@ -26,7 +26,8 @@ use std::path::{Component, Path, PathBuf};
 /// code could not express.
 pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Result<Exit, CommandError> {
     // Check the destination before the server does any work.
-    let to_destination = |path| Destination::of(path, arguments.output_schema, arguments.split.is_some());
+    let to_destination =
+        |path| Destination::from_path(path, arguments.output_schema, arguments.split.is_some());
     let target = arguments.target.as_deref().map(to_destination).transpose()?;
     let target =
         target.map(|destination| Destination { project_id: arguments.project_id.as_ref(), ..destination });
@@ -126,7 +127,7 @@ impl<'a> Destination<'a> {
         let other = |_| {
             CommandError::Argument(format!("`{}` is neither a `.pkl` file nor a directory", path.display()))
         };
-        Self::of(path, ExtractAs::Pkl, false).map_err(other)
+        Self::from_path(path, ExtractAs::Pkl, false).map_err(other)
     }
 
     #[cfg(feature = "kubernetes")]
@@ -141,7 +142,7 @@ impl<'a> Destination<'a> {
     }
 
     /// Interprets `path` as the main file if it has the extension of any output format, and otherwise as a directory.
-    fn of(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
+    fn from_path(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
         if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_extension(path, *any)) {
             return Ok(Self {
                 directory: path,

@@ -189,7 +189,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     reject_saved_decisions(arguments)?;
     let exit = match (&arguments.plan, &arguments.forma.file) {
         (Some(file), _) => Box::pin(apply_plan(session, arguments, file)).await?,
-        (None, Some(file)) if Language::of(file, arguments.stack.is_some()) == Language::Template => {
+        (None, Some(file)) if Language::from_file(file, arguments.stack.is_some()) == Language::Template => {
             template::apply(session, arguments, file).await?
         }
         (None, Some(file)) => Box::pin(apply_forma(session, arguments, file)).await?,
@@ -202,7 +202,8 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
 /// Rejects `--adopt` together with `--plan-out` or `--submit`, unless it imports an object into a Terraform module. Any
 /// other `--adopt` settles a create with an unknown outcome, and is passed when the plan is applied.
 fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
-    let is_template = |file: &Path| Language::of(file, arguments.stack.is_some()) == Language::Template;
+    let is_template =
+        |file: &Path| Language::from_file(file, arguments.stack.is_some()) == Language::Template;
     let is_decision = |pair: &String| {
         !crate::commands::deploy::names_object_in_call(pair)
             || arguments.forma.file.as_deref().is_some_and(is_template)
@@ -227,7 +228,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     let mut report = ApplyReport::default();
     let mut rounds = ChartRounds::default();
     let exit = loop {
-        let refresh = RefreshOption::of(session, arguments)?;
+        let refresh = RefreshOption::from_arguments(session, arguments)?;
         let mut evaluated = Box::pin(load_round(session, arguments, file, &rounds)).await?;
         let description = evaluated.forma.description.clone();
         let mut work = apply_workflow(session, arguments, Source::of_file(file)?, refresh, &subject);
@@ -276,7 +277,7 @@ async fn load_round(
         formwork_api::FormaMode::Patch => "patch",
     };
     let input = &arguments.forma;
-    let mut selection = selection::of(arguments)?;
+    let mut selection = selection::from_arguments(arguments)?;
     let may_move = arguments.take_over || !selection.readdress.is_empty();
     if !rounds.is_first() {
         selection::drop_spent(&mut selection);
@@ -301,7 +302,7 @@ fn apply_request(arguments: &FormaApply, forma: &formwork_forma::Forma) -> Forma
     }
     FormaCommand {
         forma: Some(document),
-        places: Some(Places::of(&forma.source_map).to_json()),
+        places: Some(Places::from_source_map(&forma.source_map).to_json()),
         mode: Some(arguments.mode()),
         force: arguments.forces_all(),
         on_dependents: arguments.on_dependents(),
@@ -434,7 +435,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         .forma
         .file
         .as_deref()
-        .map_or(is_named, |file| Language::of(file, is_named) == Language::Template)
+        .map_or(is_named, |file| Language::from_file(file, is_named) == Language::Template)
     {
         return template::destroy(session, arguments).await;
     }
@@ -477,7 +478,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             sent_code::send_roots(session, &forma, arguments.project_id.as_deref()).await?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
-                places: Some(Places::of(&forma.source_map).to_json()),
+                places: Some(Places::from_source_map(&forma.source_map).to_json()),
                 ..base
             };
             let again = retry_command(&input.var_files, &input.property, || {
@@ -576,7 +577,7 @@ pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> 
     let body = GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
-        places: Some(Places::of(&forma.source_map).to_json()),
+        places: Some(Places::from_source_map(&forma.source_map).to_json()),
     };
     let body = serde_json::to_value(body).unwrap_or_default();
     let answer = send_request(session, HttpMethod::Post, "/commands/graph", &[], Some(&body), &drawn).await?;

@@ -18,7 +18,7 @@ pub(super) fn with_objects(mut graph: Graph, forma: &Forma) -> Result<Graph, Com
     for call in forma.resources.iter().filter(|resource| is_module(&resource.type_name)) {
         let store = Store::new(modules::store()?, modules::CLASS_FILE);
         let Some(bundle) =
-            CallView::of(&call.properties).checksum().and_then(|checksum| store.intact(checksum))
+            CallView::new(&call.properties).checksum().and_then(|checksum| store.intact(checksum))
         else {
             continue;
         };

@@ -23,7 +23,7 @@ struct Scope {
 }
 
 impl Scope {
-    fn of(session: &Session) -> Self {
+    fn from_session(session: &Session) -> Self {
         Self {
             environment: context().environment().map(str::to_owned),
             state: session.address().map(str::to_owned),
@@ -50,7 +50,7 @@ pub(super) fn with_header(session: &Session, plan: &str) -> String {
     if project
         .is_some_and(|project| project.environment().is_some() || matches!(project.state(), Ok(Some(_))))
     {
-        format!("{}\n{plan}", json!({ MARK: Scope::of(session) }))
+        format!("{}\n{plan}", json!({ MARK: Scope::from_session(session) }))
     } else {
         plan.to_owned()
     }
@@ -62,7 +62,7 @@ pub(super) fn with_header(session: &Session, plan: &str) -> String {
 /// # Errors
 /// It was made for another environment or another state.
 pub(super) fn checked(session: &Session, mut text: String) -> Result<String, CommandError> {
-    let now = Scope::of(session);
+    let now = Scope::from_session(session);
     let has_header = text.starts_with(&format!("{{\"{MARK}\""));
     let end = if has_header { text.find('\n') } else { None };
     let made = match end {

@@ -26,7 +26,7 @@ impl RefreshOption {
     ///
     /// # Errors
     /// The mode is `none`, and the command does more than show a plan.
-    pub(super) fn of(session: &Session, arguments: &FormaApply) -> Result<Self, CommandError> {
+    pub(super) fn from_arguments(session: &Session, arguments: &FormaApply) -> Result<Self, CommandError> {
         // A saved plan has made its reads.
         if arguments.plan.is_some() {
             return Ok(Self::default());

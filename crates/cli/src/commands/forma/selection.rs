@@ -17,7 +17,7 @@ pub(super) const FORCED: &str = "Force";
 const MAX_FLAGS: usize = 5;
 
 /// Collects the selecting flags of an apply.
-pub(super) fn of(arguments: &FormaApply) -> Result<Selection, CommandError> {
+pub(super) fn from_arguments(arguments: &FormaApply) -> Result<Selection, CommandError> {
     let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
     Ok(Selection {
         only: arguments.only.clone(),

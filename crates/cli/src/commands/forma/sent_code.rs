@@ -49,7 +49,7 @@ pub(crate) async fn send_roots(
     project_id: Option<&str>,
 ) -> Result<bool, CommandError> {
     let mut calls = forma.resources.iter().filter(|resource| is_module(&resource.type_name));
-    let has_root = calls.any(|call| formwork_core_model::group::CallView::of(&call.properties).is_root());
+    let has_root = calls.any(|call| formwork_core_model::group::CallView::new(&call.properties).is_root());
     if has_root {
         send(session, forma, project_id).await?;
     }

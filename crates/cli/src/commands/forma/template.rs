@@ -171,7 +171,7 @@ async fn run_apply(
             decisions: &arguments.decisions,
             source: source_of(arguments.forma.file.as_deref())?,
             take_over: arguments.take_over,
-            refresh: RefreshOption::of(session, arguments)?.with_forced(arguments),
+            refresh: RefreshOption::from_arguments(session, arguments)?.with_forced(arguments),
             restores: false,
         },
         output: &arguments.output,
@@ -457,7 +457,7 @@ pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
 
 /// The source map from which errors quote a template, with its credentials masked.
 pub(super) fn source_map(template: &SourceText) -> Arc<SourceMap> {
-    let text = formwork_formation::drawable(&template.text, &*Platform::catalog()).into_owned();
+    let text = formwork_formation::redacted_source(&template.text, &*Platform::catalog()).into_owned();
     Arc::new(SourceMap { files: vec![SourceFile::new(template.name.as_str(), text)], ..SourceMap::default() })
 }
 

@@ -99,7 +99,7 @@ pub(in crate::commands) async fn check(
     arguments: &Validate,
 ) -> Result<Unchecked, CommandError> {
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
-    match Language::of(file, false) {
+    match Language::from_file(file, false) {
         Language::Forma => validate_forma(session, arguments, file).await,
         Language::Template => {
             validate_template(session, arguments, file).await.map(|()| Unchecked::default())
@@ -123,7 +123,7 @@ async fn validate_forma(
     validate_checked(session, arguments, checked, unset).await
 }
 
-/// Has the server validate a forma, if it could be evaluated. `variables` are those that have a stand-in.
+/// Has the server validate a forma, if it could be evaluated. `variables` are those that have a dummy value.
 async fn validate_checked(
     session: &Session,
     arguments: &Validate,
@@ -136,7 +136,7 @@ async fn validate_checked(
     let body = json!(GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
-        places: Some(Places::of(&forma.source_map).to_json()),
+        places: Some(Places::from_source_map(&forma.source_map).to_json()),
     });
     session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&body["forma"]))?;
     let query = query("validate", arguments);
@@ -146,10 +146,10 @@ async fn validate_checked(
         if variables.is_empty() {
             return Err(failure);
         }
-        warn_if_caused_by_stand_ins(failure)?;
+        warn_if_caused_by_dummy_values(failure)?;
     }
     let is_root = |resource: &formwork_forma::Resource| {
-        is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root()
+        is_module_call(&resource.type_name) && CallView::new(&resource.properties).is_root()
     };
     let mut roots = Vec::new();
     // An assistant's check starts no program.
@@ -160,7 +160,7 @@ async fn validate_checked(
 }
 
 /// Prints the server's objections as warnings if real values may cure them all. Any other failure is returned.
-fn warn_if_caused_by_stand_ins(failure: CommandError) -> Result<(), CommandError> {
+fn warn_if_caused_by_dummy_values(failure: CommandError) -> Result<(), CommandError> {
     let CommandError::Refused { error: refusal, map } = &failure else { return Err(failure) };
     let mut details = refusal.body.known_meta().details;
     let is_doubtful =

@@ -113,7 +113,7 @@ impl StartedRequest {
             response,
             stacks,
             is_incomplete: is_incomplete_rollback(planned),
-            planned: PlannedStacks::of(&planned.plan),
+            planned: PlannedStacks::from_plan(&planned.plan),
         }
     }
 }

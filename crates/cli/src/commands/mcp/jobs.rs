@@ -163,7 +163,7 @@ impl JobContext<'_> {
         let trusted = self.arguments.trusted.clone();
         let reach = Reach { root, trusted, stored: stored.unwrap_or_default() };
         // A file in JSON may be taken for a template as soon as a formation is named.
-        if Language::of(&file, true) == Language::Template {
+        if Language::from_file(&file, true) == Language::Template {
             let text = SourceText { name: String::new(), text: formwork_client::files::text(&file)? };
             let assignment = |(name, value): &(String, String)| Assignment {
                 name: name.clone(),
@@ -253,7 +253,7 @@ impl JobContext<'_> {
     async fn plan(&self, session: &mut Session, job: PlanJob) -> Result<Value, CommandError> {
         let file = self.supervise(session, &job.source, job.formation.as_deref()).await?;
         self.prepare_change(session, Some(&file))?;
-        let is_template = Language::of(&file, job.formation.is_some()) == Language::Template;
+        let is_template = Language::from_file(&file, job.formation.is_some()) == Language::Template;
         if is_template && job.destroy {
             let message = "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`";
             let code = formwork_core_model::ErrorCode::ValidationFailed;
@@ -301,7 +301,7 @@ impl JobContext<'_> {
         let mut file = None;
         if let Some(source) = &source {
             let path = self.supervise(session, source, stack.as_deref()).await?;
-            if stack.is_none() && Language::of(&path, false) == Language::Template {
+            if stack.is_none() && Language::from_file(&path, false) == Language::Template {
                 let message = "a template needs the name of its formation. Pass it as `stack`";
                 return Err(CommandError::Argument(message.to_owned()));
             }
@@ -350,7 +350,7 @@ fn check_variable_types(file: &Path, source: &Source) -> Result<(), CommandError
     if source.collections.is_empty() {
         return Ok(());
     }
-    let is_template = Language::of(file, true) == Language::Template;
+    let is_template = Language::from_file(file, true) == Language::Template;
     let declared =
         if is_template { Vec::new() } else { formwork_client::forma::parameters(&context(), file) };
     let is_scalar = |name: &&String| {

@@ -51,7 +51,7 @@ pub(crate) struct AddedModule {
 
 impl ModuleRequest {
     /// A request for a module as it is locked.
-    pub(super) fn of(project: &Path, entry: &LockedModule, registry: Option<&String>) -> Self {
+    pub(super) fn new(project: &Path, entry: &LockedModule, registry: Option<&String>) -> Self {
         Self {
             source: entry.source.clone(),
             version: entry.constraint.clone(),
@@ -169,7 +169,7 @@ pub(super) async fn restore(
     registry: Option<&String>,
 ) -> Result<AddedModule, CommandError> {
     if entry.is_edited(project) {
-        let (_, edited, bundle) = prepare(&ModuleRequest::of(project, entry, registry)).await?;
+        let (_, edited, bundle) = prepare(&ModuleRequest::new(project, entry, registry)).await?;
         if let Some(address) = edited.packages.keys().find(|address| !entry.packages.contains_key(*address)) {
             let source = Box::new(Cause::NotAtHand { address: address.clone() });
             return Err(SchemaError::ModuleUnusable { name: name.to_owned(), source }.into());
@@ -181,7 +181,7 @@ pub(super) async fn restore(
     }
     let bundle = match store()?.intact(&entry.checksum) {
         Some(bundle) => bundle,
-        None => ModuleRequest::of(project, entry, registry).fetch(&entry.source).await?,
+        None => ModuleRequest::new(project, entry, registry).fetch(&entry.source).await?,
     };
     verify(&bundle, entry)?;
     install_bundle(name.to_owned(), entry.clone(), bundle)

@@ -83,8 +83,8 @@ async fn add(project: &CurrentProject, arguments: &ModuleAdd) -> Result<(), Comm
 async fn update(project: &CurrentProject, options: &ModuleOptions) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let edited = project.lock.modules().iter().filter(|(_, entry)| entry.is_edited(root));
-    let requests =
-        edited.map(|(name, entry)| (name.clone(), ModuleRequest::of(root, entry, options.registry.as_ref())));
+    let requests = edited
+        .map(|(name, entry)| (name.clone(), ModuleRequest::new(root, entry, options.registry.as_ref())));
     install_and_lock(project, requests.collect(), options, false).await
 }
 
@@ -104,7 +104,7 @@ async fn upgrade(project: &CurrentProject, arguments: &ModuleUpgrade) -> Result<
     let chosen = modules.iter().filter(|(name, _)| named.is_none_or(|named| named == name.as_str()));
     let requests = chosen.map(|(name, entry)| {
         let version = version.map(str::to_owned).or_else(|| entry.constraint.clone());
-        let request = ModuleRequest::of(root, entry, arguments.options.registry.as_ref());
+        let request = ModuleRequest::new(root, entry, arguments.options.registry.as_ref());
         (name.clone(), ModuleRequest { version, locked: None, ..request })
     });
     install_and_lock(project, requests.collect(), &arguments.options, true).await

@@ -13,7 +13,8 @@ use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
 use formwork_plugin_host::{
-    Overhear, PluginOrigin, PreparedPlugin, PublishedArchives, Release, installed_versions, version_directory,
+    OutputObserver, PluginOrigin, PreparedPlugin, PublishedArchives, Release, installed_versions,
+    version_directory,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -90,9 +91,10 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         pin::check_file(path, prepared.sha256.as_deref(), &locked)?;
     }
     let archives = pin::merged(locked, published.clone())?;
-    let replaced = PluginOrigin::of(&version_directory(&directory, &name, &version), &name).published();
+    let replaced =
+        PluginOrigin::from_directory(&version_directory(&directory, &name, &version), &name).published();
     let installed = put_in_place(&data_dir, prepared, published, arguments.no_verify).await?;
-    let is_same_release = PluginOrigin::of(&installed, &name).satisfies(&replaced);
+    let is_same_release = PluginOrigin::from_directory(&installed, &name).satisfies(&replaced);
     let installed = installed.display().to_string();
     let mut message = format!("installed {name} {version} in {}\n", clean(&installed));
     match &project {
@@ -173,7 +175,8 @@ fn is_installed(name: &str, entry: &LockedPlugin) -> Result<bool, CommandError> 
     let (_, user, system) = directories()?;
     for directory in std::iter::once(user).chain(system) {
         if installed_versions(&directory, name).contains(&entry.version) {
-            let origin = PluginOrigin::of(&version_directory(&directory, name, &entry.version), name);
+            let origin =
+                PluginOrigin::from_directory(&version_directory(&directory, name, &entry.version), name);
             return Ok(origin.satisfies(&entry.archives));
         }
     }
@@ -216,7 +219,7 @@ async fn put_in_place(
 /// Loads the copy as a command would: evaluates its schema and starts its program.
 async fn verify(data_dir: &DataDir, prepared: &PreparedPlugin) -> Result<(), CommandError> {
     // The plugin's output is of no interest here.
-    let unheard = Overhear::new(|| Box::new(|_| {}));
+    let unheard = OutputObserver::new(|| Box::new(|_| {}));
     let name = prepared.name.clone();
     let loaded = plugins::load_from(data_dir, &prepared.directory(), &name, BTreeMap::new(), unheard).await?;
     loaded.stop().await;

@@ -13,7 +13,7 @@ use formwork_config::{DataDir, Environment, Settings, is_private_variable};
 use formwork_core_model::Json;
 use formwork_plugin_conformance::conformance::{Finding, Listener, Verdict};
 use formwork_plugin_conformance::lifecycle::{PhaseFinding, Scenario, ScenarioReport};
-use formwork_plugin_host::{Overhear, Plugin, Plugins, Staged};
+use formwork_plugin_host::{OutputObserver, Plugin, Plugins, Staged};
 use formwork_plugin_test::{Trial, TrialReport, scenarios};
 use formwork_secret::{hex, random_bytes};
 use serde_json::json;
@@ -34,7 +34,8 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     let mut stop = StopRequest::listen();
     let began = Instant::now();
     log::install(Settings::from_environment(&Environment::from_process())?.log);
-    let staged = Staged::of(&arguments.path, arguments.program.as_deref()).map_err(PluginError::Stage)?;
+    let staged =
+        Staged::from_path(&arguments.path, arguments.program.as_deref()).map_err(PluginError::Stage)?;
     let scratch =
         tempfile::tempdir().map_err(|source| CommandError::Write { path: std::env::temp_dir(), source })?;
     let scenarios = read_scenarios(&arguments, &staged, &scratch)?;
@@ -119,11 +120,11 @@ async fn load(
     }
     let data_dir = DataDir::locate(&environment)?;
     let listener = listener.clone();
-    let overhear = Overhear::new(move || {
+    let output_observer = OutputObserver::new(move || {
         let mut ear = listener.ear();
         Box::new(move |written| ear.hear(written))
     });
-    Ok(plugins::load_from(&data_dir, staged.directory(), &staged.name, variables, overhear).await?)
+    Ok(plugins::load_from(&data_dir, staged.directory(), &staged.name, variables, output_observer).await?)
 }
 
 /// Returns the one loaded plugin. Fails if it has faults or no resource types.

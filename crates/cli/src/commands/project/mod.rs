@@ -278,7 +278,7 @@ fn update(
     if text != before {
         formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
     }
-    let new = Lock::of(selected.iter().copied(), &wanted);
+    let new = Lock::from_schemas(selected.iter().copied(), &wanted);
     let has_changed = old.as_ref() != Some(&new);
     if has_changed {
         new.write(directory)?;

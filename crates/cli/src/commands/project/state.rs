@@ -34,7 +34,7 @@ pub(super) async fn prepare(arguments: &Init) -> Result<String, CommandError> {
 /// Creates an empty state in the project's database, unless it has one. Returns the message for the user.
 async fn create(state: &NamedState) -> Result<String, CommandError> {
     let context = context();
-    let destination = match (Destination::of(&context), state) {
+    let destination = match (Destination::from_context(&context), state) {
         (Ok(store @ Destination::Store { .. }), _) => store,
         (_, NamedState::Server(_)) => return Ok(format!("Nothing to create: {state} has its own state.")),
         (Err(error), _) => return Err(error.into()),

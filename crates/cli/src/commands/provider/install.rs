@@ -426,7 +426,7 @@ async fn install(
     let index = generate_plugin(found, package, plugin, &directory).await?;
     let directory = prepared.install().map_err(PluginError::from)?;
     let unreadable = || writing(&directory)(io::Error::other("its index is invalid"));
-    InstalledProvider::of(directory.clone(), index).ok_or_else(unreadable)
+    InstalledProvider::from_index(directory.clone(), index).ok_or_else(unreadable)
 }
 
 /// Fetches the provider's schema, and writes the plugin files that are generated from it.

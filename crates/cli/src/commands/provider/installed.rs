@@ -23,8 +23,8 @@ pub(crate) struct InstalledProvider {
 
 impl InstalledProvider {
     /// Describes the plugin in `directory`; `None` if its index does not record a valid provider and version.
-    pub(super) fn of(directory: PathBuf, index: PluginIndex) -> Option<Self> {
-        let provenance = Provenance::of(&index)?;
+    pub(super) fn from_index(directory: PathBuf, index: PluginIndex) -> Option<Self> {
+        let provenance = Provenance::from_index(&index)?;
         let address = provenance.provider.source.parse().ok()?;
         let version = index.manifest.version.parse().ok()?;
         Some(Self { directory, address, version, index, provenance })
@@ -82,5 +82,5 @@ pub(crate) fn entries(
 pub(crate) fn all_installed() -> Result<Vec<InstalledProvider>, CommandError> {
     let directories = plugins::directories(&DataDir::locate(&Environment::from_process())?)?;
     let found = indexed_plugins(&directories).into_iter();
-    Ok(found.filter_map(|(directory, index)| InstalledProvider::of(directory, index)).collect())
+    Ok(found.filter_map(|(directory, index)| InstalledProvider::from_index(directory, index)).collect())
 }

@@ -30,7 +30,7 @@ pub(crate) enum Backend {
 
 impl Backend {
     /// The backend of a root's workspace, if it has one.
-    pub(crate) fn of(root: &Root, workspace: &str) -> Option<Self> {
+    pub(crate) fn from_root(root: &Root, workspace: &str) -> Option<Self> {
         let in_block = |settings: &TopLevelBlock| {
             let has = |keyword: &&str| {
                 settings.block.body.has_blocks(keyword) || settings.attribute(keyword).is_some()
@@ -98,7 +98,7 @@ pub(crate) async fn check_backends(
         let Some(project) = project.filter(|project| project.join(&source).is_dir()) else { continue };
         let root = Root::read(&project, &project.join(&source))?;
         warn_of_selection(&root, &workspace)?;
-        let Some(backend) = Backend::of(&root, &workspace) else { continue };
+        let Some(backend) = Backend::from_root(&root, &workspace) else { continue };
         let stack = &call.stack;
         if is_managed(session, forma, call, arguments.project_id.as_deref()).await? {
             if matches!(backend, Backend::Block { .. }) {

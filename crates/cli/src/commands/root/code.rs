@@ -9,7 +9,7 @@ use formwork_plugin_terraform::module::module_paths;
 use std::collections::BTreeMap;
 
 /// The code of a root. Its modules are parsed again only if one of them may read a state.
-pub(super) fn of(root: &Root, bundle: &Bundle, variables: &Variables) -> RootCode {
+pub(super) fn from_root(root: &Root, bundle: &Bundle, variables: &Variables) -> RootCode {
     let own = ModuleCode { configuration: root.configuration.clone(), path: ".".to_owned() };
     let mut modules = BTreeMap::from([(String::new(), own)]);
     let is_of_module = |path: &str| {

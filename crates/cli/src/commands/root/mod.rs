@@ -191,7 +191,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
             "the root module `{source}` was edited. A person must run `formwork plan` or `formwork validate` first"
         )));
     }
-    let code = code::of(&root, &bundle, &variables);
+    let code = code::from_root(&root, &bundle, &variables);
     Ok(RootDescription {
         reads_states: code
             .modules

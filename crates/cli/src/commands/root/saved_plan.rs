@@ -58,10 +58,12 @@ pub(crate) async fn check_checkout(session: &Session, plan_file: &str) -> Result
     }
     let Ok(PlanFile { plan, roots }) = read_stored(plan_file) else { return Ok(()) };
     for step in plan.steps.iter().filter(|step| is_module_call(&step.type_name) && step.action.has_effect()) {
-        let Some(after) = step.after.as_ref().filter(|after| CallView::of(after).is_root()) else { continue };
+        let Some(after) = step.after.as_ref().filter(|after| CallView::new(after).is_root()) else {
+            continue;
+        };
         let properties = after.masked();
         if let (Some(source), Some(checksum)) =
-            (properties["source"].as_str(), CallView::of(after).checksum())
+            (properties["source"].as_str(), CallView::new(after).checksum())
         {
             check_root(source, checksum, "plan").await?;
         }

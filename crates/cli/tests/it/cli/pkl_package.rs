@@ -78,7 +78,7 @@ fn four_files_are_written_for_each_package() {
         for (file, sum) in [("", ".sha256"), (".zip", ".zip.sha256")] {
             let file = home.path().join(format!("{base}{file}"));
             let sum = fs::read_to_string(home.path().join(format!("{base}{sum}"))).expect("written");
-            assert_eq!(Sha256::of(&fs::read(file).expect("written")).as_str(), sum);
+            assert_eq!(Sha256::digest(&fs::read(file).expect("written")).as_str(), sum);
         }
     }
     let archive = fs::read(home.path().join(format!("{birds}.zip"))).expect("written");

@@ -118,7 +118,7 @@ fn packages_are_downloaded_into_the_cache() {
         "{{\"name\":\"dodo\",\"packageUri\":\"package://example.com/dodo@1.0.0\",\"version\":\"1.0.0\",\
          \"packageZipUrl\":\"https://example.com/dodo.zip\",\"packageZipChecksums\":{{\"sha256\":\"{}\"}},\
          \"dependencies\":{{}},\"authors\":[]}}",
-        pkl_project::Sha256::of(&zip)
+        pkl_project::Sha256::digest(&zip)
     );
     let server = Server::scripted(vec![Response::ok(metadata), Response::ok(zip)]);
     let rewrite = format!("https://example.com/={}", server.at("/"));

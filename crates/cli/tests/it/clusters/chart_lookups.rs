@@ -52,7 +52,7 @@ struct Team<'a> {
 }
 
 impl<'a> Team<'a> {
-    fn of(shop: &'a Shop) -> Self {
+    fn from_shop(shop: &'a Shop) -> Self {
         let home = &shop.project.home;
         // Nobody approves the review of their own key.
         let [owner, admin] = ["ada", "bob"].map(|name| {
@@ -264,7 +264,7 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
     apply(&shop, "");
     let root = secret(&shop, "db", "root");
     let _agent = home.agent();
-    let team = Team::of(&shop);
+    let team = Team::from_shop(&shop);
     let project = &team.project;
     let plan = |flag: &str| team.plan(flag);
 
@@ -309,7 +309,7 @@ data: {state: {{ empty (lookup "v1" "Secret" .Release.Namespace "ca") | ternary 
     apply(&shop, "");
     let authority = secret(&shop, "ca", "key");
     let _agent = shop.project.home.agent();
-    let team = Team::of(&shop);
+    let team = Team::from_shop(&shop);
     shop.declare("chart = \"./own\"; regenerate { [\"web\"] = \"1\" }");
     assert_shows(&team.plan("--submit").exits(1), &["for `regenerate`, but you may not reveal it"]);
     shop.declare("chart = \"./own\"; regenerate { [\"ca\"] = \"1\" }");

@@ -110,7 +110,7 @@ fn commands(home: &Home, query: &str) -> Vec<(String, String, String)> {
     found["Commands"].as_array().expect("a list").iter().map(of).collect()
 }
 
-fn of(command: &str, state: &str, stack: &str) -> (String, String, String) {
+fn listed_command(command: &str, state: &str, stack: &str) -> (String, String, String) {
     (command.to_owned(), state.to_owned(), stack.to_owned())
 }
 
@@ -131,13 +131,13 @@ fn commands_are_listed_and_shown() {
     assert_eq!(
         commands(&home, "client:me"),
         [
-            of("destroy", "Success", "app"),
-            of("apply", "Failed", "site"),
-            of("apply", "Success", "app"),
-            of("apply", "Success", "site"),
+            listed_command("destroy", "Success", "app"),
+            listed_command("apply", "Failed", "site"),
+            listed_command("apply", "Success", "app"),
+            listed_command("apply", "Success", "site"),
         ]
     );
-    assert_eq!(commands(&home, "status:Failed stack:s*"), [of("apply", "Failed", "site")]);
+    assert_eq!(commands(&home, "status:Failed stack:s*"), [listed_command("apply", "Failed", "site")]);
     assert_eq!(commands(&home, "client:nobody"), []);
     let newest = home.json(&["command", "list", "--max-results", "1", "--output-consumer", "machine"]);
     assert_eq!((newest["Commands"].as_array().map(Vec::len), &newest["More"]), (Some(1), &json!(true)));
@@ -245,7 +245,7 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     wait_for("the first call", || !cloud.snapshot().log.is_empty());
 
     let running = commands(&home, "status:InProgress");
-    assert_eq!(running, [of("apply", "InProgress", "site")]);
+    assert_eq!(running, [listed_command("apply", "InProgress", "site")]);
     let other = home.run(&["apply", "main.pkl", "--mode", "reconcile", "--yes", "-p", "size=2"]).exits(4);
     assert!(
         other.stderr.contains("formwork history") && other.stderr.contains("--watch"),
@@ -257,7 +257,7 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     let id = canceled["CommandIds"][0].as_str().expect("an id").to_owned();
     assert_eq!(canceled["Forced"], json!(false));
     wait_for("the request to be seen", || {
-        commands(&home, "status:InProgress").contains(&of("apply", "Canceling", "site"))
+        commands(&home, "status:InProgress").contains(&listed_command("apply", "Canceling", "site"))
     });
     let status = home.json(&["command", "status", &id, "--output-consumer", "machine"]);
     assert_eq!(status["Commands"][0]["State"], "Canceling", "what is under way is awaited: {status:#}");

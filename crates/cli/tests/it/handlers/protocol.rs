@@ -5,7 +5,7 @@ use crate::handlers::world::{CANARY, World, one};
 use formwork_example_handler::{Deed, Seen};
 use serde_json::{Value, json};
 
-fn of<'s>(seen: &'s [Seen], operation: &str) -> Vec<&'s Seen> {
+fn with_operation<'s>(seen: &'s [Seen], operation: &str) -> Vec<&'s Seen> {
     seen.iter().filter(|seen| seen.operation == operation).collect()
 }
 
@@ -43,9 +43,9 @@ fn a_key_is_that_of_the_deed_repeated_and_of_no_other() {
         world.update(id, &one(name, "sms")).ok();
     }
     let seen = world.handler.seen();
-    let creates = of(&seen, "create");
+    let creates = with_operation(&seen, "create");
     assert_eq!(creates[0].key, creates[1].key, "the repetition of a failed deploy");
-    let keys: Vec<_> = of(&seen, "update").iter().map(|seen| &seen.key).collect();
+    let keys: Vec<_> = with_operation(&seen, "update").iter().map(|seen| &seen.key).collect();
     assert_eq!(keys.len(), 3);
     assert!(keys[0] != keys[1] && keys[1] != keys[2] && keys[0] != keys[2]);
     assert_eq!(world.handler.channels()["chan_1"].properties["name"], "b", "each was carried out");
@@ -64,7 +64,7 @@ fn a_create_that_was_rolled_back_is_made_again_under_another_key() {
     assert!(world.channels().is_empty(), "it was rolled back");
     world.update(&id, &one("a", "sms")).ok();
     let seen = world.handler.seen();
-    let creates = of(&seen, "create");
+    let creates = with_operation(&seen, "create");
     assert_eq!(creates.len(), 2);
     assert_ne!(creates[0].key, creates[1].key, "else the handler would answer with what is gone");
     assert_eq!(world.channels().len(), 1);
@@ -138,7 +138,7 @@ fn a_write_only_property_is_always_sent_and_never_kept() {
     world.update(&id, &template).ok();
     assert_eq!(world.changes_asked(), ["create", "update chan_1"]);
     let seen = world.handler.seen();
-    for request in [of(&seen, "create")[0], of(&seen, "update")[0]] {
+    for request in [with_operation(&seen, "create")[0], with_operation(&seen, "update")[0]] {
         assert!(request.properties.contains(&"access_token".to_owned()));
     }
     let shown = world.home.run(&["get-formation", &id]).ok();
@@ -172,7 +172,7 @@ fn a_kept_write_only_property_is_left_out_of_an_update() {
     template["resources"]["Chan"]["properties"]["name"] = json!("b");
     world.update(&id, &template).ok();
     let seen = world.handler.seen();
-    assert_eq!(of(&seen, "update")[0].properties, ["name", "kind"]);
+    assert_eq!(with_operation(&seen, "update")[0].properties, ["name", "kind"]);
     world.assert_no_canary();
 }
 

@@ -150,9 +150,12 @@ impl FormaHost {
         warnings.extend(self.host.roots.add_states(&mut forma));
         let found = self.host.roots.take_ephemeral(&mut forma);
         if found.has_errors() {
-            return Err(FormaError::Invalid(Box::new(Invalid { found, source_map: forma.drawable() })));
+            return Err(FormaError::Invalid(Box::new(Invalid {
+                found,
+                source_map: forma.redacted_source(),
+            })));
         }
-        forma.inputs = Some(SourceInputs::of(&forma, &self.variables()));
+        forma.inputs = Some(SourceInputs::from_forma(&forma, &self.variables()));
         Ok((forma, warnings))
     }
 
@@ -199,7 +202,10 @@ impl FormaHost {
             reader.misdirected(forma).or_else(|| reader.made_by_properties(|| drop(self.properties()))),
         );
         if found.has_errors() {
-            return Err(FormaError::Invalid(Box::new(Invalid { found, source_map: forma.drawable() })));
+            return Err(FormaError::Invalid(Box::new(Invalid {
+                found,
+                source_map: forma.redacted_source(),
+            })));
         }
         Ok(())
     }
@@ -305,7 +311,7 @@ impl FormaHost {
         self.watched(|| findings(&self.host.evaluator, &self.module))
     }
 
-    /// The text of a stand-in for each variable without a value, by its flag.
+    /// The text of a dummy value for each variable without a value, by its flag.
     pub(super) fn examples(&self) -> BTreeMap<String, String> {
         self.watched(|| examples(&self.host.evaluator, &self.module))
     }

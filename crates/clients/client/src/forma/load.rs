@@ -53,8 +53,8 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
         return Err(UsageError::VarFileForJson { path: input.file.to_owned() }.into());
     }
     let mut forma = json_file::read(input.file, input.properties)?;
-    forma.inputs = Some(SourceInputs::of(&forma, &forma.property_values()));
-    Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
+    forma.inputs = Some(SourceInputs::from_forma(&forma, &forma.property_values()));
+    Ok(Evaluated { drawn: Arc::new(forma.redacted_source()), forma })
 }
 
 /// Evaluates a Pkl forma, and returns its evaluator too. The call blocks, and sends warnings to the observer.
@@ -172,7 +172,7 @@ fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluate
         require_known(host, &forma, given)?;
     }
     host.check_against_own_packages(&mut forma)?;
-    let drawn = Arc::new(forma.drawable());
+    let drawn = Arc::new(forma.redacted_source());
     if warnings.iter().next().is_some() {
         host.context().notify(Notice::Warnings { diagnostics: &warnings, map: &drawn });
     }
@@ -188,5 +188,9 @@ pub fn check_versions(context: &Context, forma: &Forma) -> Result<(), LoadError>
     let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return Ok(()) };
     let schemas = plugins::versioned_schemas(context, &data_dir)?;
     let found = versions::check(forma, versions::Configs::new(), &schemas).map_err(UsageError::Versions)?;
-    if found.has_errors() { Err(Invalid { found, source_map: forma.drawable() }.into()) } else { Ok(()) }
+    if found.has_errors() {
+        Err(Invalid { found, source_map: forma.redacted_source() }.into())
+    } else {
+        Ok(())
+    }
 }

@@ -2,6 +2,7 @@
 
 mod absorb;
 pub mod all;
+mod dummy_values;
 mod earlier_file;
 mod host;
 mod imports;
@@ -12,7 +13,6 @@ mod own_package;
 mod plan;
 mod properties;
 mod shared_variables;
-mod stand_ins;
 mod unchecked;
 mod unset;
 mod var_errors;
@@ -22,6 +22,7 @@ mod var_readings;
 mod var_syntax;
 
 pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
+pub use dummy_values::{DummyValueCheck, check_with_dummy_values};
 pub use earlier_file::EarlierFile;
 pub use host::{FormaHost, expression};
 pub use json_file::{DECLARING, is_json};
@@ -29,7 +30,6 @@ pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};
 pub use neighbours::{AppliedStack, Neighbours};
 pub use plan::{live_drift, plan, request};
 pub use properties::{Parameter, parameters, parameters_or_syntax_error};
-pub use stand_ins::{StandInCheck, check_with_stand_ins};
 pub use unchecked::{Checked, check};
 pub use unset::{NOT_CHECKED, check_without_values, may_depend_on_values};
 pub use var_files::Variables;

@@ -61,14 +61,14 @@ pub(super) fn record_and_check(
 /// Checks the forma against the versions of one package. If the check itself cannot run, that is only a warning.
 fn check(host: &Host, forma: &Forma, package: &OwnPackage<'_>) -> Result<(), LoadError> {
     match versions::check(forma, versions::Configs::new(), package) {
-        Ok(found) if found.has_errors() => Err(Invalid { found, source_map: forma.drawable() }.into()),
+        Ok(found) if found.has_errors() => Err(Invalid { found, source_map: forma.redacted_source() }.into()),
         Ok(_) => Ok(()),
         // The forma itself evaluates, and the plan's dry runs still find what the provider rejects.
         Err(reason) => {
             let mut found = Diagnostics::default();
             let message = format!("Cannot check the resources against their targets' versions: {reason}");
             found.push(Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message));
-            host.context.notify(Notice::Warnings { diagnostics: &found, map: &forma.drawable() });
+            host.context.notify(Notice::Warnings { diagnostics: &found, map: &forma.redacted_source() });
             Ok(())
         }
     }
@@ -82,7 +82,7 @@ fn manifest(evaluator: &Evaluator, name: &str) -> Result<Option<SchemaManifest>,
         evaluator.evaluate_expression(&module, &format!(r#"import*("@{name}/v*/**.pkl").keys.toList()"#));
     let listed = listed.map_err(|error| failed(error.to_string()))?;
     let modules: Vec<String> = pkl_core::from_tree(&listed).map_err(|error| failed(error.to_string()))?;
-    Ok(SchemaManifest::of(modules.iter().filter_map(|module| module.split('/').nth(1))))
+    Ok(SchemaManifest::from_directories(modules.iter().filter_map(|module| module.split('/').nth(1))))
 }
 
 /// Splits a module's path into its version and its path within that version's tree. `None` if it is in no tree, or has

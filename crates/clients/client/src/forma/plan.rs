@@ -39,7 +39,7 @@ pub fn plan(
 ) -> BoxFuture<'static, Result<Value, ClientError>> {
     let request = FormaCommand {
         forma: Some(wire::write(forma)),
-        places: Some(Places::of(&forma.source_map).to_json()),
+        places: Some(Places::from_source_map(&forma.source_map).to_json()),
         mode: Some(FormaMode::Reconcile),
         ..request(FormaCommandKind::Apply, project_id)
     };

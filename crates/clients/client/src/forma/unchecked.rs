@@ -1,7 +1,7 @@
-//! Checks a forma without performing its lookups. Each result is replaced by a stand-in.
+//! Checks a forma without performing its lookups. Each result is replaced by a dummy value.
 //!
-//! The stand-in for a list or a map is empty, and any other is an instance of a class that fails wherever it is used.
-//! An error that a stand-in may have caused does not fail the check. Two kinds of error do: those that no value can
+//! The dummy value for a list or a map is empty, and any other is an instance of a class that fails wherever it is used.
+//! An error that a dummy value may have caused does not fail the check. Two kinds of error do: those that no value can
 //! cause or cure, and those that also occur when every value that needs a lookup fails.
 
 use super::{Evaluated, FormaInput, load};
@@ -13,9 +13,9 @@ use formwork_forma::variables::{code_at, is_literal};
 use std::cell::LazyCell;
 use std::sync::Arc;
 
-/// The name of the stand-ins' class in `@formae`. A stand-in may be nested in any value that an error prints, so the
+/// The name of the dummy values' class in `@formae`. A dummy value may be nested in any value that an error prints, so the
 /// name is searched for in all of its text.
-pub(super) const STAND_IN: &str = "NotLookedUp";
+pub(super) const DUMMY_VALUE: &str = "NotLookedUp";
 
 /// A forma in which no error was found.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub(super) fn check_with<T>(
         Err(LoadError::Invalid { diagnostics, map }) => {
             // This second evaluation runs only if the kind of some error does not decide the matter.
             let independent = LazyCell::new(|| errors_without_lookups(context, input));
-            for diagnostic in diagnostics.iter().filter(|diagnostic| !names_stand_in(diagnostic)) {
+            for diagnostic in diagnostics.iter().filter(|diagnostic| !names_dummy_value(diagnostic)) {
                 let is_same = |other: &Diagnostic| {
                     other.message == diagnostic.message && other.place == diagnostic.place
                 };
@@ -65,7 +65,7 @@ pub(super) fn check_with<T>(
             }
             (None, map)
         }
-        Err(LoadError::Eval(error)) if format!("{error:?}").contains(STAND_IN) => (None, Box::default()),
+        Err(LoadError::Eval(error)) if format!("{error:?}").contains(DUMMY_VALUE) => (None, Box::default()),
         Err(error) => return Err(error),
     };
     if found.has_errors() {
@@ -119,13 +119,13 @@ fn errors_without_lookups(context: &Context, input: &FormaInput<'_>) -> Vec<Diag
     }
 }
 
-/// Whether a stand-in has caused a diagnostic.
-fn names_stand_in(diagnostic: &Diagnostic) -> bool {
+/// Whether a dummy value has caused a diagnostic.
+fn names_dummy_value(diagnostic: &Diagnostic) -> bool {
     let mut texts = std::iter::once(&diagnostic.message).chain(&diagnostic.notes).chain(&diagnostic.hint);
-    texts.any(|text| text.contains(STAND_IN))
+    texts.any(|text| text.contains(DUMMY_VALUE))
 }
 
-/// Whether a diagnostic can be reported as it is, because its kind or the code at its position rules out a stand-in as
+/// Whether a diagnostic can be reported as it is, because its kind or the code at its position rules out a dummy value as
 /// the cause. Warnings always can.
 fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
     if diagnostic.severity != Severity::Error {
@@ -152,7 +152,7 @@ fn is_literal_read(code: &str) -> bool {
     code.strip_prefix("read(").and_then(|rest| rest.strip_suffix(')')).is_some_and(is_literal)
 }
 
-/// The warning in place of an error that a stand-in may have caused.
+/// The warning in place of an error that a dummy value may have caused.
 fn as_unchecked_warning(diagnostic: &Diagnostic) -> Diagnostic {
     let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
     let mut warning = Diagnostic::warning(ErrorCode::EvaluationFailed, Path::root(), message);

@@ -1,4 +1,4 @@
-//! Checks a forma whose required variables have no values, with a stand-in of the right type for each.
+//! Checks a forma whose required variables have no values, with a dummy value of the right type for each.
 //!
 //! Whoever passes values, or selects an environment that has some, wants those checked. Then only secret variables may be
 //! left out.
@@ -13,22 +13,22 @@ use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path, Sever
 use formwork_forma::variables::holds_for_any_value;
 use std::collections::BTreeMap;
 
-/// The start of the warning in place of an error that a stand-in may have caused.
+/// The start of the warning in place of an error that a dummy value may have caused.
 pub const NOT_CHECKED: &str = "Not checked, because a variable's value may change it";
 
-/// [`check`], which also returns the variables that got a stand-in.
+/// [`check`], which also returns the variables that got a dummy value.
 ///
 /// # Errors
-/// The forma has an error that depends neither on a lookup nor on a stand-in.
+/// The forma has an error that depends neither on a lookup nor on a dummy value.
 pub fn check_without_values(
     context: &Context,
     input: &FormaInput<'_>,
 ) -> Result<(Checked, Vec<String>), LoadError> {
-    let (checked, unset) = with_stand_ins(context, input, |input| check(context, input))?;
+    let (checked, unset) = with_dummy_values(context, input, |input| check(context, input))?;
     Ok((checked.unwrap_or(Checked { evaluated: None, unchecked: Vec::new() }), unset))
 }
 
-/// Whether real values in place of the stand-ins may cure an error.
+/// Whether real values in place of the dummy values may cure an error.
 pub fn may_depend_on_values(error: &Diagnostic, map: &SourceMap) -> bool {
     let is_about_input = matches!(
         error.detail,
@@ -42,9 +42,9 @@ pub fn may_depend_on_values(error: &Diagnostic, map: &SourceMap) -> bool {
     !is_about_input && !error.is_refusal() && !holds_for_any_value(error, map)
 }
 
-/// Runs a check, and again with stand-ins if it lacks variables, whose names are returned too. There is no result if a
-/// stand-in may have stopped the check.
-pub(super) fn with_stand_ins<T>(
+/// Runs a check, and again with dummy values if it lacks variables, whose names are returned too. There is no result if a
+/// dummy value may have stopped the check.
+pub(super) fn with_dummy_values<T>(
     context: &Context,
     input: &FormaInput<'_>,
     mut check: impl FnMut(&FormaInput<'_>) -> Result<T, LoadError>,
@@ -53,10 +53,10 @@ pub(super) fn with_stand_ins<T>(
         Ok(checked) => return Ok((Some(checked), Vec::new())),
         Err(failure) => failure,
     };
-    let Some(stand_ins) = stand_ins(context, input, &failure) else { return Err(failure) };
-    let unset = stand_ins.keys().cloned().collect();
+    let Some(dummy_values) = dummy_values(context, input, &failure) else { return Err(failure) };
+    let unset = dummy_values.keys().cloned().collect();
     let mut properties = input.properties.to_vec();
-    properties.extend(stand_ins.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
+    properties.extend(dummy_values.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
     let (diagnostics, map) = match check(&FormaInput { properties: &properties, ..*input }) {
         Ok(checked) => return Ok((Some(checked), unset)),
         Err(LoadError::Invalid { diagnostics, map }) => (diagnostics, map),
@@ -74,8 +74,8 @@ pub(super) fn with_stand_ins<T>(
     Ok((None, unset))
 }
 
-/// The text of a stand-in for each variable without a value. `None` unless these cure all of `failure`, and may be used.
-fn stand_ins(
+/// The text of a dummy value for each variable without a value. `None` unless these cure all of `failure`, and may be used.
+fn dummy_values(
     context: &Context,
     input: &FormaInput<'_>,
     failure: &LoadError,
@@ -95,11 +95,11 @@ fn stand_ins(
     let variables = host.findings().mistakes;
     let passes_values = !input.properties.is_empty() || !var_files.is_empty();
     let is_secret = |name: &str| variables.iter().any(|variable| variable.flag == name && variable.is_secret);
-    let may_stand_in = |name: &str| examples.contains_key(name) && (!passes_values || is_secret(name));
-    lacking.into_iter().all(may_stand_in).then_some(examples)
+    let may_dummy_value = |name: &str| examples.contains_key(name) && (!passes_values || is_secret(name));
+    lacking.into_iter().all(may_dummy_value).then_some(examples)
 }
 
-/// The warning in place of an error that a stand-in may have caused.
+/// The warning in place of an error that a dummy value may have caused.
 fn as_warning(error: &Diagnostic) -> Diagnostic {
     let message = format!("{NOT_CHECKED}: {}", error.message);
     Diagnostic::warning(error.code, Path::root(), message)

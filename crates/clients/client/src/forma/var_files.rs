@@ -150,8 +150,9 @@ impl<'a> Variables<'a> {
         drafts: &[SourceFile],
     ) -> Result<Self, LoadError> {
         // A clone lacks the file with the secrets, which is not committed.
-        let has_stand_ins = context.confinement.as_ref().is_some_and(|confinement| confinement.has_stand_ins);
-        for path in paths.iter().filter(|path| !has_stand_ins || path.exists()) {
+        let has_dummy_values =
+            context.confinement.as_ref().is_some_and(|confinement| confinement.has_dummy_values);
+        for path in paths.iter().filter(|path| !has_dummy_values || path.exists()) {
             let draft = drafts.iter().find(|draft| Path::new(&*draft.name) == path);
             let var_formats::VarFile { members, is_text, lines } = var_formats::read(context, path, draft)?;
             let mut keys = IndexMap::new();

@@ -46,8 +46,8 @@ pub type LookupCheck = Arc<dyn Fn(&LookupRequest) -> Result<(), String> + Send +
 enum AnswerSource {
     #[default]
     None,
-    /// Stand-ins are used, to check the rest of the forma.
-    StandIns,
+    /// Dummy values are used, to check the rest of the forma.
+    DummyValues,
     /// Every value that needs a lookup fails, so that the other errors are known not to depend on one.
     Failing,
     Server(Arc<Server>),
@@ -101,9 +101,9 @@ impl Lookups {
         Self { lets_charts_wait: true, ..self }
     }
 
-    /// Gives stand-ins for all values, so that the rest of a forma can be checked.
+    /// Gives dummy values for all values, so that the rest of a forma can be checked.
     pub(crate) fn standing_in() -> Self {
-        Self { source: AnswerSource::StandIns, ..Self::default() }
+        Self { source: AnswerSource::DummyValues, ..Self::default() }
     }
 
     /// Lets every value that needs a lookup fail, without ending the evaluation.

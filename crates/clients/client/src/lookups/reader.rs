@@ -187,7 +187,7 @@ impl LookupReader {
         answer
     }
 
-    /// The values of a lookup; null if stand-ins are to be used, and `false` if its uses are to fail.
+    /// The values of a lookup; null if dummy values are to be used, and `false` if its uses are to fail.
     fn values(&self, encoded: &str) -> Result<Json, LookupFailure> {
         let question = percent_decode_strict(encoded).and_then(|text| serde_json::from_str(&text).ok());
         let question =
@@ -207,14 +207,14 @@ impl LookupReader {
                 |_| LookupFailure::new(&subject, "they are not planned yet", "apply that stack first");
             planned = gate.admit(kind, &question).map_err(stopped)?;
         }
-        // Without a server, record the lookup as unanswered, and return a stand-in or fail.
+        // Without a server, record the lookup as unanswered, and return a dummy value or fail.
         let AnswerSource::Server(server) = &self.lookups.source else {
             let unanswered = &mut self.lookups.state.lock().unanswered;
             if unanswered.len() < Lookup::MAX_COUNT {
                 unanswered.insert(subject.clone());
             }
             return match self.lookups.source {
-                AnswerSource::StandIns => Ok(Json::Null),
+                AnswerSource::DummyValues => Ok(Json::Null),
                 AnswerSource::Failing => Ok(Json::Bool(false)),
                 _ => Err(LookupFailure::new(
                     &subject,

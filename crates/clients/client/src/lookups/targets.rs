@@ -5,7 +5,7 @@ use formwork_api::view::decode;
 use formwork_api::{FormaResource, HttpMethod, LookupRequest};
 use formwork_core_model::{Json, Secret};
 use formwork_forma::expansion::{
-    Expander, Expansion, SourceCall, StoredResource, Surroundings, TargetAnswer, TargetReader,
+    Expander, Expansion, ExpansionContext, SourceCall, StoredResource, TargetAnswer, TargetReader,
 };
 use formwork_forma::observers::Completeness;
 use formwork_forma::{Forma, Lookup, LookupKind, wire};
@@ -23,7 +23,7 @@ pub(crate) struct InformedSources {
 }
 
 /// The server's answers, and their use. They are kept by the labels of targets, because the targets' configurations
-/// differ in an evaluation that has stand-ins for secrets.
+/// differ in an evaluation that has dummy values for secrets.
 #[derive(Default)]
 struct Log {
     capabilities: BTreeMap<String, TargetAnswer>,
@@ -33,7 +33,7 @@ struct Log {
     stored: BTreeMap<String, Option<Vec<FormaResource>>>,
     /// The lookups of the running evaluation.
     recorded: BTreeMap<String, CapabilityUse>,
-    /// Whether the running evaluation has stand-ins for secrets, which must not be sent anywhere.
+    /// Whether the running evaluation has dummy values for secrets, which must not be sent anywhere.
     is_repeating: bool,
 }
 
@@ -77,7 +77,7 @@ impl InformedSources {
     fn server(&self) -> Option<&Server> {
         match &self.lookups.source {
             AnswerSource::Server(server) => Some(server),
-            AnswerSource::None | AnswerSource::StandIns | AnswerSource::Failing => None,
+            AnswerSource::None | AnswerSource::DummyValues | AnswerSource::Failing => None,
         }
     }
 
@@ -144,8 +144,8 @@ impl Expander for InformedSources {
         if self.server().is_none() {
             return self.expander.expand(call);
         }
-        let surroundings = Surroundings { reader: Some(self), ..call.surroundings };
-        let mut expansion = self.expander.expand(&SourceCall { surroundings, ..*call });
+        let expansion_context = ExpansionContext { reader: Some(self), ..call.expansion_context };
+        let mut expansion = self.expander.expand(&SourceCall { expansion_context, ..*call });
         expansion.seen.may_wait = self.lookups.lets_charts_wait;
         if !expansion.seen.may_wait && expansion.seen.completeness == Completeness::Failed {
             expansion.seen.completeness = Completeness::Whole;
@@ -157,7 +157,7 @@ impl Expander for InformedSources {
 impl TargetReader for InformedSources {
     /// Asks the server for the capabilities of the source's target, once for each target.
     fn capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> TargetAnswer {
-        let target = call.surroundings.target;
+        let target = call.expansion_context.target;
         if let Some(known) = self.log.lock().capabilities.get(target) {
             return known.clone();
         }
@@ -171,7 +171,7 @@ impl TargetReader for InformedSources {
 
     /// The capabilities that the source's stack was last applied with, from the server's records.
     fn applied_capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> Option<Json> {
-        let target = call.surroundings.target;
+        let target = call.expansion_context.target;
         if !self.log.lock().applied.contains_key(target) {
             let question = question(call, type_name);
             let answer = self.server_for(&question).ok()?.ask(&question, true);
@@ -193,7 +193,7 @@ impl TargetReader for InformedSources {
         }
         members.shift_remove(Lookup::GUESSING_SOURCES);
         members.shift_remove(Lookup::RELIED_ON);
-        let record = log.recorded.entry(call.surroundings.target.to_owned()).or_default();
+        let record = log.recorded.entry(call.expansion_context.target.to_owned()).or_default();
         type_name.clone_into(&mut record.type_name);
         record.seen.insert(call.label.to_owned(), values);
         if is_guess {
@@ -205,7 +205,7 @@ impl TargetReader for InformedSources {
     fn rely_on(&self, call: &SourceCall<'_>, type_name: &str, native_id: &str) {
         let mut log = self.log.lock();
         if !log.is_repeating
-            && let Some(record) = log.recorded.get_mut(call.surroundings.target)
+            && let Some(record) = log.recorded.get_mut(call.expansion_context.target)
         {
             let of_type = record.relied_on.entry(type_name.to_owned()).or_default();
             of_type.insert(native_id.to_owned(), call.label.to_owned());
@@ -224,7 +224,8 @@ impl TargetReader for InformedSources {
             let query = format!("stack:{} type:{}{ids}", Json::from(stack), Json::from(type_name));
             let listed = log.stored.entry(query).or_insert_with_key(|query| stored_resources(server, query));
             let own = listed.as_ref()?.iter().filter(|resource| {
-                resource.target == call.surroundings.target || resource.group.as_deref() == Some(call.label)
+                resource.target == call.expansion_context.target
+                    || resource.group.as_deref() == Some(call.label)
             });
             found.extend(own.filter_map(|resource| resource.properties.clone()));
         }
@@ -262,7 +263,7 @@ impl TargetReader for InformedSources {
 
 /// The label of a source's stack, and the one that it had before.
 fn stack_labels<'a>(call: &SourceCall<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    std::iter::once(call.stack).chain(call.surroundings.stack_alias)
+    std::iter::once(call.stack).chain(call.expansion_context.stack_alias)
 }
 
 impl fmt::Debug for InformedSources {
@@ -273,11 +274,11 @@ impl fmt::Debug for InformedSources {
 
 /// The lookup of a type without arguments at a source's target.
 fn question(call: &SourceCall<'_>, type_name: &str) -> LookupRequest {
-    let target = match call.surroundings.declared_target {
+    let target = match call.expansion_context.declared_target {
         Some(declared) => {
             wire::write(&Forma { targets: vec![declared.clone()], ..Forma::default() })["Targets"][0].take()
         }
-        None => call.surroundings.target.into(),
+        None => call.expansion_context.target.into(),
     };
     let mut question = LookupRequest::default();
     LookupKind::Data.as_str().clone_into(&mut question.kind);

@@ -6,7 +6,7 @@
 //! A confinement limits such an evaluation to the files below one directory and to a list of environment
 //! variables, and lets it run no other program.
 
-use crate::confinement::{Confinement, REFUSED, STAND_IN};
+use crate::confinement::{Confinement, DUMMY_VALUE, REFUSED};
 use crate::context::Context;
 use crate::error::EvalError;
 use crate::files::normal;
@@ -227,7 +227,7 @@ impl ResourceReader for GuardedReader {
         // The wrapped reader has only the allowed variables. One that is set but hidden is an error.
         if let Some(name) = uri.strip_prefix("env:").map(percent_decode) {
             return match self.reader.read(uri)? {
-                None if self.confinement.has_stand_ins => Ok(Some(Resource::Text(STAND_IN.into()))),
+                None if self.confinement.has_dummy_values => Ok(Some(Resource::Text(DUMMY_VALUE.into()))),
                 None if self.withheld.contains(&name) => Err(refusal(
                     uri,
                     format!("The environment variable `{name}` is not among those allowed {REFUSED}."),

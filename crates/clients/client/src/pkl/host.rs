@@ -61,7 +61,7 @@ pub struct Host {
     trees: Option<TreeCache>,
     dependencies: Arc<ProjectDependencies>,
     /// The installed schemas that the project reads, which may be in temporary directories.
-    stand_ins: Vec<InstalledSchema>,
+    dummy_values: Vec<InstalledSchema>,
 }
 
 impl Host {
@@ -109,11 +109,11 @@ impl Host {
         let outer = Self::bare(context, options, None, None)?;
         let mut loaded = outer.load_project(&root)?;
         // The schemas of Formwork's plugins are not published, so the installed ones replace their URIs.
-        let mut stand_ins = Vec::new();
+        let mut dummy_values = Vec::new();
         for declared in loaded.dependencies.values_mut() {
             if let Some(schema) = schemas::installed_for(context, declared)? {
                 *declared = DeclaredDependency::Local(Box::new(outer.load_project(&schema.directory)?));
-                stand_ins.push(schema);
+                dummy_values.push(schema);
             }
         }
         let resolves = resolves || addresses::imports_own_plugin(&loaded);
@@ -133,7 +133,7 @@ impl Host {
             format,
             trees,
         )?;
-        Ok(Self { stand_ins, ..host })
+        Ok(Self { dummy_values, ..host })
     }
 
     /// Loads the project in a directory, after restoring the schemas that it imports.
@@ -292,7 +292,7 @@ impl Host {
             user_settings,
             trees,
             dependencies,
-            stand_ins: Vec::new(),
+            dummy_values: Vec::new(),
         })
     }
 
@@ -300,7 +300,7 @@ impl Host {
     pub fn keep_trees(&self) {
         if let Some(trees) = &self.trees {
             let installed: Vec<&Path> =
-                self.stand_ins.iter().map(|schema| schema.directory.as_path()).collect();
+                self.dummy_values.iter().map(|schema| schema.directory.as_path()).collect();
             trees.keep(&self.evaluator, &self.dependencies, &installed);
         }
     }
@@ -356,7 +356,7 @@ impl Host {
 
 /// The cache of syntax trees for commands in a directory, unless caching is off.
 fn tree_cache(options: &EvalOptions, directory: &Path) -> Option<TreeCache> {
-    if options.no_cache { None } else { TreeCache::of(directory) }
+    if options.no_cache { None } else { TreeCache::from_directory(directory) }
 }
 
 /// The absolute directory that relative paths start from.

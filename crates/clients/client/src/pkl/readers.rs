@@ -21,10 +21,11 @@ const INHERITED_VARIABLES: [&str; 9] =
 pub(super) fn add_to(mut builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
     let mut processes = Processes { settings, running: BTreeMap::new() };
     for (scheme, command) in &settings.module_readers {
-        builder = builder.module_reader(ExternalModuleReader::new(scheme, processes.of(command)));
+        builder = builder.module_reader(ExternalModuleReader::new(scheme, processes.get_or_start(command)));
     }
     for (scheme, command) in &settings.resource_readers {
-        builder = builder.resource_reader(ExternalResourceReader::new(scheme, processes.of(command)));
+        builder =
+            builder.resource_reader(ExternalResourceReader::new(scheme, processes.get_or_start(command)));
     }
     builder
 }
@@ -37,7 +38,7 @@ struct Processes<'a> {
 
 impl Processes<'_> {
     /// The process for a command, which is created at the first request.
-    fn of(&mut self, command: &Command) -> Arc<Process> {
+    fn get_or_start(&mut self, command: &Command) -> Arc<Process> {
         let settings = self.settings;
         let process = self.running.entry(command.clone()).or_insert_with(|| {
             let timeout =

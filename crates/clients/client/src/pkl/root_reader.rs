@@ -103,7 +103,7 @@ impl RootReader {
                 continue;
             };
             let (Some(workspace), Some(own)) =
-                (CallView::of(&root.properties).workspace(), code.modules.get(""))
+                (CallView::new(&root.properties).workspace(), code.modules.get(""))
             else {
                 continue;
             };

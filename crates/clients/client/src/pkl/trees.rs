@@ -32,8 +32,8 @@ pub(super) struct TreeCache {
 
 impl TreeCache {
     /// The cache for commands in a directory; `None` if the user has no cache directory.
-    pub(super) fn of(directory: &Path) -> Option<Self> {
-        let name = Sha256::of(directory.as_os_str().as_encoded_bytes());
+    pub(super) fn from_directory(directory: &Path) -> Option<Self> {
+        let name = Sha256::digest(directory.as_os_str().as_encoded_bytes());
         Some(Self {
             path: environment::cache()?.join("pkl-trees").join(name.as_str()).with_extension(EXTENSION),
         })

@@ -34,7 +34,7 @@ mod tests {
         let chart = serde_json::json!({"chart": "a/b", "version": "1.0.0", "digest": "sha256:00"});
         let mut lock = Lock::default();
         lock.charts_mut().insert("a/b".to_owned(), LockedChart::deserialize(chart).expect("valid"));
-        Lock::of(std::iter::empty(), &lock).write(root.path()).expect("written");
+        Lock::from_schemas(std::iter::empty(), &lock).write(root.path()).expect("written");
         assert_eq!(Lock::read(root.path()).expect("read"), Some(lock));
     }
 }

@@ -50,7 +50,7 @@ impl LockedPlugin {
 
     /// Whether a schema is that of the locked plugin.
     pub fn admits_schema(&self, schema: &InstalledSchema) -> bool {
-        let provenance = schema.index.as_ref().and_then(Provenance::of);
+        let provenance = schema.index.as_ref().and_then(Provenance::from_index);
         self.admits(&schema.version, provenance.as_ref()) && schema.origin.satisfies(&self.archives)
     }
 
@@ -65,9 +65,9 @@ impl LockedPlugin {
 impl Lock {
     /// The lock of these installed schemas. It keeps the entries of `old` that admit them, with their checksums of
     /// other platforms.
-    pub fn of<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
+    pub fn from_schemas<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
         let entry = |schema: &InstalledSchema| {
-            let provenance = schema.index.as_ref().and_then(Provenance::of);
+            let provenance = schema.index.as_ref().and_then(Provenance::from_index);
             let kept = old.entry(&schema.name).filter(|locked| locked.admits_schema(schema));
             let archives = match kept {
                 Some(locked) if !locked.archives.is_empty() => locked.archives.clone(),
@@ -233,7 +233,7 @@ mod tests {
             index: None,
             origin,
         };
-        Lock::of(std::iter::once(&schema), old)
+        Lock::from_schemas(std::iter::once(&schema), old)
     }
 
     fn downloaded(platform: &str) -> PluginOrigin {

@@ -3,7 +3,7 @@
 use super::plugins::MODULE_RUNNER;
 use crate::context::Context;
 use formwork_config::{Database, PluginSettings, Settings, is_private_variable};
-use formwork_libpq::Surroundings;
+use formwork_libpq::ClientDefaults;
 use formwork_secret::Secret;
 
 /// The plugin's variable with the directory of the command's project.
@@ -27,7 +27,7 @@ pub(super) fn describe(
     }
     let database = match &settings.database {
         Database::Postgres(url) => {
-            formwork_libpq::Settings::resolve(url.expose(), &Surroundings::of_process()).ok()
+            formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
         }
         Database::Sqlite(_) => None,
     };

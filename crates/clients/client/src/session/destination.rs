@@ -144,7 +144,7 @@ impl Destination {
     ///
     /// # Errors
     /// The configuration or the project's file cannot be used, or the user has not confirmed the project's address.
-    pub fn of(context: &Context) -> Result<Self, SessionError> {
+    pub fn from_context(context: &Context) -> Result<Self, SessionError> {
         UserConfig::read(context)?.destination(context.project()?)
     }
 
@@ -206,10 +206,10 @@ pub fn profile(context: &Context) -> Result<Option<String>, SessionError> {
 /// The settings of this machine's agent. In a project with a database, the agent serves that database.
 ///
 /// # Errors
-/// As [`Destination::of`].
+/// As [`Destination::from_context`].
 pub fn agent_settings(context: &Context) -> Result<Settings, SessionError> {
     if names_database(context)? {
-        Destination::of(context)?.settings()
+        Destination::from_context(context)?.settings()
     } else {
         Ok(Settings::from_environment(&Environment::from_process())?)
     }

@@ -20,7 +20,7 @@ use formwork_api::Client;
 use formwork_config::{ConfigError, Database, Environment, Risk, Settings, name};
 use formwork_control::{
     Control, ControlOptions, CustomTypes, Home, InstalledModules, OutsideTypes, PublicUrl, Registration,
-    RelyingParty, Surroundings,
+    RegistrationContext, RelyingParty,
 };
 use formwork_core_model::provider_work::RUNNING_OPERATIONS;
 use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, OperationId, OwnerId, Secret};
@@ -556,9 +556,11 @@ async fn outside_types(
 fn custom_types(settings: &Settings) -> Result<CustomTypes, SessionError> {
     let Some(file) = &settings.resource_types else { return Ok(CustomTypes::default()) };
     let environment = Environment::from_process();
-    let surroundings =
-        Surroundings { built_in: &Platform::catalog().names(), variable: &|name| environment.secret(name) };
-    Ok(CustomTypes::load(file, &surroundings)?)
+    let registration_context = RegistrationContext {
+        built_in: &Platform::catalog().names(),
+        variable: &|name| environment.secret(name),
+    };
+    Ok(CustomTypes::load(file, &registration_context)?)
 }
 
 /// Opens `Control`, and the runtime of deployed agents on top of it.
@@ -589,8 +591,8 @@ fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token:
 /// The options for `Control`. The concurrent calls are limited to a quarter of the limit on open files.
 fn options(owner: OwnerId) -> ControlOptions {
     let defaults = EngineOptions::new(owner);
-    let max_slots = defaults.max_slots.min(raise_open_files_limit() / 4);
-    let engine = EngineOptions { monitor: telemetry::for_engine(), max_slots, ..defaults };
+    let max_permits = defaults.max_permits.min(raise_open_files_limit() / 4);
+    let engine = EngineOptions { monitor: telemetry::for_engine(), max_permits, ..defaults };
     ControlOptions { limits: formwork_formation::Limits::default(), engine }
 }
 

@@ -48,7 +48,7 @@ pub(super) struct JobLogin {
 
 impl JobLogin {
     /// Returns `None` unless the environment is that of a job with an OIDC token. Nothing is sent yet.
-    pub(super) fn of(
+    pub(super) fn new(
         environment: &Environment,
         server: &Client,
         url: &str,

@@ -124,7 +124,7 @@ impl Session {
     /// The body of [`connect`](Self::connect). A command whose `need` is optional falls back to an empty store in
     /// memory if its project's state cannot be used.
     async fn open(context: &Context, need: Need) -> Result<Self, SessionError> {
-        let destination = match Destination::of(context) {
+        let destination = match Destination::from_context(context) {
             Err(error @ SessionError::Project(_)) if need.is_optional() && context.project().is_ok() => {
                 return Self::without_state(context, &error).await;
             }

@@ -14,8 +14,8 @@ use formwork_control::{
 use formwork_core_model::{PluginHints, TypeRules as _};
 use formwork_forma::extract::PklWriter;
 use formwork_plugin_host::{
-    ChosenVersions, HostOptions, IndexedVersion, InstalledSchema, Overhear, Plugin, PluginOptions, Plugins,
-    SchemaPackages,
+    ChosenVersions, HostOptions, IndexedVersion, InstalledSchema, OutputObserver, Plugin, PluginOptions,
+    Plugins, SchemaPackages,
 };
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
@@ -111,7 +111,7 @@ fn fixed(versions: BTreeMap<String, String>) -> ChosenVersions {
 }
 
 /// Loads one plugin from its own directory, without caching. It gets `variables` besides those in `plugins.json`, and
-/// its output goes to `overhear`.
+/// its output goes to `output_observer`.
 ///
 /// # Errors
 /// The same as [`load`].
@@ -120,7 +120,7 @@ pub fn load_from<'a>(
     directory: &'a Path,
     name: &'a str,
     variables: BTreeMap<String, Secret<String>>,
-    overhear: Overhear,
+    output_observer: OutputObserver,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
     Box::pin(async move {
         let mut settings = settings(data_dir)?;
@@ -128,7 +128,7 @@ pub fn load_from<'a>(
         let entry = settings.plugins.entry(name.to_owned()).or_default();
         entry.disabled = false;
         entry.environment.extend(variables);
-        let options = HostOptions { overhear: Some(overhear), ..host_options(settings, None) };
+        let options = HostOptions { output_observer: Some(output_observer), ..host_options(settings, None) };
         Ok(Plugins::load(options).await)
     })
 }
@@ -251,7 +251,7 @@ fn hints(plugins: &Plugins) -> PluginHints {
     let mut hints = plugins.hints();
     for plugin in plugins.all() {
         if let Some(version) = plugin.indexed_versions().first()
-            && let Some(provenance) = Provenance::of(version.index)
+            && let Some(provenance) = Provenance::from_index(version.index)
         {
             (version.add_hints)(&mut hints, &provenance.provider.source, &plugin.namespace);
         }
@@ -263,7 +263,7 @@ fn hints(plugins: &Plugins) -> PluginHints {
 fn provider(plugin: &Plugin) -> Option<Provider> {
     let versions = plugin.indexed_versions();
     let first = versions.first()?;
-    let source = Provenance::of(first.index)?.provider.source;
+    let source = Provenance::from_index(first.index)?.provider.source;
     // The two public registries publish the same providers, and need not be named.
     let address = PUBLIC_REGISTRIES.iter().find_map(|host| source.strip_prefix(host)).unwrap_or(&source);
     let version = |indexed: &IndexedVersion<'_>| ProviderVersion {
@@ -271,7 +271,7 @@ fn provider(plugin: &Plugin) -> Option<Provider> {
         plugin: Arc::clone(&indexed.plugin),
     };
     let is_from_earlier_release = |indexed: &&IndexedVersion<'_>| {
-        Provenance::of(indexed.index).is_some_and(|provenance| !provenance.is_side_by_side)
+        Provenance::from_index(indexed.index).is_some_and(|provenance| !provenance.is_side_by_side)
     };
     Some(Provider {
         presumed_writer: versions

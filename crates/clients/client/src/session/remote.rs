@@ -40,8 +40,11 @@ impl Remote {
         let client = client.with_traceparent(telemetry::traceparent()).with_version_check();
         // A Unix socket has no URL that could be the audience of a job's token.
         let may_be_job = token.is_none() && !base_url.starts_with("unix:");
-        let job =
-            if may_be_job { JobLogin::of(environment, &client, base_url, &context.job_logins) } else { None };
+        let job = if may_be_job {
+            JobLogin::new(environment, &client, base_url, &context.job_logins)
+        } else {
+            None
+        };
         let client = match job {
             Some(job) => client.with_renewing_bearer(Arc::new(job)),
             None => client.with_bearer(token),
@@ -56,7 +59,7 @@ impl Remote {
     pub fn configured(context: &Context) -> Result<Option<Self>, SessionError> {
         let is_server = |state: &NamedState| matches!(state, NamedState::Server(_));
         let names_server = context.project()?.is_some_and(|project| project.states().any(is_server));
-        match Destination::of(context) {
+        match Destination::from_context(context) {
             Ok(Destination::Server { url, token, ca_cert }) => {
                 Self::new(context, &url, token, ca_cert.as_deref(), &Environment::from_process()).map(Some)
             }

@@ -1,13 +1,13 @@
 //! Diagnostics from the stored state: drift (changes made outside Formwork) with quick fixes, and edits that would
 //! replace a resource.
 //!
-//! To *absorb* drift is to write it into the source. A divergence is the server's report of how a resource differs
+//! To *absorb* drift is to write it into the source. A resource diff is the server's report of how a resource differs
 //! from the state.
 
 use super::finding::path_named;
 use super::{Check, Finding, Fix};
 use formwork_absorb::{Absorbed, Drifted, Obstacle};
-use formwork_api::Divergence;
+use formwork_api::ResourceDiff;
 use formwork_client::forma::{self, AppliedStack, Neighbours};
 use formwork_core_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed};
 use formwork_forma::{Forma, Resource};
@@ -36,8 +36,8 @@ struct DriftFixes {
 }
 
 /// The drift as one item for each property that has changed, and each object that is gone.
-fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
-    let split = |divergence: &'_ Divergence| match &divergence.drift {
+fn changes(found: &[ResourceDiff]) -> Vec<(&ResourceDiff, Drifted)> {
+    let split = |resource_diff: &'_ ResourceDiff| match &resource_diff.drift {
         None => Vec::new(),
         Some(Unabsorbed::Gone) => vec![Unabsorbed::Gone],
         Some(Unabsorbed::Changed(all)) => {
@@ -46,24 +46,25 @@ fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
     };
     let all = found
         .iter()
-        .flat_map(|divergence| split(divergence).into_iter().map(move |drift| (divergence, drift)));
-    all.map(|(divergence, drift)| (divergence, drifted(divergence, drift))).collect()
+        .flat_map(|resource_diff| split(resource_diff).into_iter().map(move |drift| (resource_diff, drift)));
+    all.map(|(resource_diff, drift)| (resource_diff, drifted(resource_diff, drift))).collect()
 }
 
 /// Combines a resource's identity with one item of its drift, in the form that `absorb` takes.
-fn drifted(divergence: &Divergence, drift: Unabsorbed) -> Drifted {
+fn drifted(resource_diff: &ResourceDiff, drift: Unabsorbed) -> Drifted {
     Drifted {
-        stack: Some(divergence.stack.clone()),
-        label: divergence.label.clone(),
-        type_name: divergence.resource_type.clone(),
-        declared: divergence.declared.clone(),
+        stack: Some(resource_diff.stack.clone()),
+        label: resource_diff.label.clone(),
+        type_name: resource_diff.resource_type.clone(),
+        declared: resource_diff.declared.clone(),
         drift,
     }
 }
 
-/// The forma's declaration of the resource that a divergence is about.
-fn resource<'f>(forma: &'f Forma, divergence: &Divergence) -> Option<&'f Resource> {
-    let wanted = (divergence.stack.as_str(), divergence.resource_type.as_str(), divergence.label.as_str());
+/// The forma's declaration of the resource that a resource diff is about.
+fn resource<'f>(forma: &'f Forma, resource_diff: &ResourceDiff) -> Option<&'f Resource> {
+    let wanted =
+        (resource_diff.stack.as_str(), resource_diff.resource_type.as_str(), resource_diff.label.as_str());
     forma.resources.iter().find(|own| (&*own.stack, own.type_name.as_str(), own.label.as_str()) == wanted)
 }
 
@@ -107,7 +108,7 @@ impl Check<'_> {
     pub(super) fn live_findings(
         &self,
         forma: &Forma,
-        found: &[Divergence],
+        found: &[ResourceDiff],
         stacks: Option<Stacks>,
     ) -> Vec<Finding> {
         let finding = |resource: &Resource, path: Option<&Path>, code: &str, message: &str| {
@@ -145,11 +146,14 @@ impl Check<'_> {
             findings.push(Finding { fixes, ..finding(resource, path.as_ref(), "drifted", &message) });
         }
         // Then the edits of the forma that would replace a resource.
-        for divergence in found {
-            let Some(resource) = resource(forma, divergence) else { continue };
-            let protected =
-                if divergence.protected { "\nit is protected, so the apply would be rejected" } else { "" };
-            findings.extend(divergence.replaced_by.iter().map(|path| {
+        for resource_diff in found {
+            let Some(resource) = resource(forma, resource_diff) else { continue };
+            let protected = if resource_diff.protected {
+                "\nit is protected, so the apply would be rejected"
+            } else {
+                ""
+            };
+            findings.extend(resource_diff.replaced_by.iter().map(|path| {
                 let label = &resource.label;
                 let name = named(resource, path);
                 let message =

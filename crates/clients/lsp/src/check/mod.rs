@@ -1,9 +1,9 @@
 //! Checks formae as `formwork validate` does, on a thread of its own.
 
+mod dummy_values;
 mod finding;
 mod live;
 mod server;
-mod stand_ins;
 
 pub(crate) use finding::{Finding, Fix, span_of, text_of};
 pub(crate) use server::EmptyServer;
@@ -155,13 +155,13 @@ impl Check<'_> {
             warnings.take().iter().map(|warning| self.places.finding(warning)).collect();
         match checked {
             Ok(Checked { evaluated: Some(evaluated), unchecked }) => {
-                // A forma with lookups is not compared with the state: their stand-in values would be taken for edits.
+                // A forma with lookups is not compared with the state: their dummy values would be taken for edits.
                 self.ask_server(&evaluated.forma, unchecked.is_empty(), findings, send);
             }
             Ok(_) => send(findings, None),
             Err(error) => {
                 findings.extend(self.failure(&error));
-                if !self.add_with_stand_ins(&error, &mut findings) {
+                if !self.add_with_dummy_values(&error, &mut findings) {
                     findings.extend(self.stopped(&error, &findings));
                 }
                 send(findings, None);

@@ -8,7 +8,7 @@ use super::live::Stacks;
 use super::{Check, Finding, with_causes};
 use formwork_api::view::decode;
 use formwork_api::{
-    Client, ClientError, Detail, Divergence, GraphForma, HttpMethod, LastSync, SourcePlace, StackOutputs,
+    Client, ClientError, Detail, GraphForma, HttpMethod, LastSync, ResourceDiff, SourcePlace, StackOutputs,
     StateEntry,
 };
 use formwork_client::context::BoxFuture;
@@ -95,7 +95,7 @@ enum ServerValidation {
     /// The forma has these errors.
     Invalid(Vec<Detail>),
     /// How it differs from the state, and the state's stacks if it has drifted.
-    Valid(Vec<Divergence>, Stacks),
+    Valid(Vec<ResourceDiff>, Stacks),
 }
 
 impl Check<'_> {
@@ -114,7 +114,7 @@ impl Check<'_> {
             // After a recent failure the state is not asked again, and the same reason is shown.
             match self.job.live_failure.clone().map_or_else(|| self.answer(forma, true), Err) {
                 Ok(ServerValidation::Valid(found, stacks)) => {
-                    if found.iter().any(|divergence| divergence.drift.is_some()) {
+                    if found.iter().any(|resource_diff| resource_diff.drift.is_some()) {
                         // The fixes take several more evaluations, so the drift is shown without them first.
                         send([findings.clone(), self.live_findings(forma, &found, None)].concat(), None);
                     }
@@ -224,7 +224,7 @@ impl Check<'_> {
         let body = json!(GraphForma {
             project_id: if is_live { self.job.settings.project_id.clone() } else { None },
             forma: wire::write(forma),
-            places: Some(wire::Places::of(&forma.source_map).to_json()),
+            places: Some(wire::Places::from_source_map(&forma.source_map).to_json()),
         });
         // `last_sync` is sent only to the real state.
         let query = &[("validate", "true"), ("last_sync", "true")][..=usize::from(is_live)];
@@ -241,7 +241,7 @@ impl Check<'_> {
             }
         };
         let found = decode::<LastSync>(&answer).map_err(|error| error.to_string())?.divergences;
-        if found.iter().all(|divergence| divergence.drift.is_none()) {
+        if found.iter().all(|resource_diff| resource_diff.drift.is_none()) {
             return Ok(ServerValidation::Valid(found, Stacks::default()));
         }
         let entries: Vec<StateEntry> = self.list(client, "/state").await?;

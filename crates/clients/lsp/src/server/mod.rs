@@ -174,7 +174,7 @@ impl Server {
         let result = match (self.phase, method.as_str()) {
             (Phase::Starting, "initialize") => {
                 self.phase = Phase::Running;
-                self.abilities = EditorCapabilities::of(&params["capabilities"]);
+                self.abilities = EditorCapabilities::from_json(&params["capabilities"]);
                 self.configure(&params["initializationOptions"])?;
                 let about = json!({ "name": "formwork", "version": env!("CARGO_PKG_VERSION") });
                 Ok(json!({ "capabilities": requests::capabilities(), "serverInfo": about }))

@@ -1,8 +1,8 @@
 //! The server in this process, on projects with a small schema of their own.
 
+mod dummy_values;
 mod editor;
 mod guidance;
-mod stand_ins;
 
 use editor::{Editor, position, uri};
 use formwork_client::context::{Context, Notice, Observer};

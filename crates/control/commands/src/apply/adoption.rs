@@ -8,10 +8,10 @@ use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, ExprLeaf, Json, Label, Mode, NativeId, Object, Observation,
     Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName, is_target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::import_calls::{Instance, Instances};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_deploy::shared::stand_ins::{stand_in, target_stand_in};
+use formwork_deploy::shared::provisional_rows::{provisional_row, provisional_target_row};
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
@@ -52,7 +52,7 @@ impl Adopter {
     /// `RATE_LIMITED`.
     pub(crate) async fn drop_spent_imports(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         let catalog = &self.services.catalog;
@@ -92,7 +92,7 @@ impl Adopter {
                 } else {
                     // The id names another object than the managed one. Read it below, to see whether it still exists.
                     let probe = RowId::from(format!("import/{}", probes.len()));
-                    probes.push(stand_in(
+                    probes.push(provisional_row(
                         probe.clone(),
                         &stack.id,
                         &resource.type_name,
@@ -105,14 +105,14 @@ impl Adopter {
             }
         }
         let seen =
-            self.pipeline.observer.observe(clearance, &input.desired.project, &probes, &input.rows).await?;
+            self.pipeline.observer.observe(caller, &input.desired.project, &probes, &input.rows).await?;
         for (probe, import) in doubtful {
             if matches!(seen.get(&probe), Some(Observation::Gone { .. })) {
                 *import = None;
             }
         }
         // Without its `importId`, a resource may be a move to another target, which loading checks.
-        if may_move { self.planner.load(clearance, input).await } else { Ok(()) }
+        if may_move { self.planner.load(caller, input).await } else { Ok(()) }
     }
 
     /// Whether two ids both name the declared object, as those of a Kubernetes object in two API versions do.
@@ -129,7 +129,7 @@ impl Adopter {
     /// Reads the objects that `importId` names. Returns whether there are any.
     pub(crate) async fn read_imports(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         instances: &Instances,
     ) -> Result<bool, ControlError> {
@@ -155,12 +155,12 @@ impl Adopter {
             .pipeline
             .importer
             .imports(
-                clearance,
+                caller,
                 &mut input.desired,
                 &rows,
                 instances,
                 Imports::new(),
-                &input.consultation.fresh,
+                &input.provider_plan_cache.fresh,
             )
             .await;
         input.imports = imports?;
@@ -174,14 +174,14 @@ impl Adopter {
         Ok(!input.imports.is_empty())
     }
 
-    /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their
+    /// Provisional rows for the targets that the plan creates, so that a first apply can import. They hold their
     /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
     /// a resource has none.
     fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
-        let mut stand_ins = Vec::new();
+        let mut provisional_rows = Vec::new();
         let mut redactor = Redactor::new();
         let Some(stack) = desired.stacks.iter().find(|stack| is_target_stack(&stack.id)) else {
-            return (stand_ins, redactor);
+            return (provisional_rows, redactor);
         };
         for target in &stack.resources {
             if rows
@@ -208,9 +208,9 @@ impl Adopter {
                 _ => Err(()),
             });
             let Ok(Some(sent)) = sent else { continue };
-            stand_ins.push(target_stand_in(&stack.id, &target.label, sent));
+            provisional_rows.push(provisional_target_row(&stack.id, &target.label, sent));
         }
-        (stand_ins, redactor)
+        (provisional_rows, redactor)
     }
 }
 

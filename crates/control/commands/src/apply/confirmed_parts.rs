@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The parts that a request declares. A patch, `--only` and `--exclude` say nothing about the resources that they leave
 /// out, and a file with only a stack's policies says nothing about any.
-pub(crate) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
+pub(crate) fn by_stack(request: &ApplyForma, plan: &Plan) -> PartsByStack {
     let forma = &request.forma;
     let declares_stacks = forma.selection.only.is_empty();
     let is_reconcile = declares_stacks && request.mode == Mode::Reconcile;

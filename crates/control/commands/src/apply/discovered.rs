@@ -4,7 +4,7 @@ use super::adoption::Adopter;
 use crate::planning::FormaPlanInput;
 use crate::records::unmanaged::{discovered_id, has_discoveries};
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::scopes::Scopes;
 use formwork_forma_model::ClassDefaults;
@@ -20,17 +20,17 @@ impl Adopter {
     /// The errors of the last plan, and store errors.
     pub(crate) async fn plan_adopting_found(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         defaults: &ClassDefaults,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
-        let first = self.planner.consulted_plan(clearance, input).await;
+        let first = self.planner.consulted_plan(caller, input).await;
         let created = first.as_ref().map_or_else(|_| without_rows(input), |planning| created(&planning.plan));
-        if !self.adopt_discovered(clearance, input, &created).await? {
+        if !self.adopt_discovered(caller, input, &created).await? {
             return first;
         }
         self.patches.complete_patch(defaults, input).await?;
-        self.planner.consulted_plan(clearance, input).await
+        self.planner.consulted_plan(caller, input).await
     }
 
     /// Turns creates into imports where discovery found an object of that type on that target, under the
@@ -40,7 +40,7 @@ impl Adopter {
     /// Store errors.
     async fn adopt_discovered(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         created: &BTreeSet<(StackId, TypeName, Label)>,
     ) -> Result<bool, ControlError> {
@@ -49,7 +49,7 @@ impl Adopter {
         if created.is_empty() || !has_discoveries(&self.services, &project).await? {
             return Ok(false);
         }
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, caller);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
@@ -62,11 +62,11 @@ impl Adopter {
         input.imports = self
             .pipeline
             .importer
-            .imports(clearance, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
+            .imports(caller, desired, &input.rows, &Instances::new(), known, &input.provider_plan_cache.fresh)
             .await?;
         // An object that was deleted since discovery cannot be adopted, so it is created.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
-            let Some(key) = ImportKey::of(resource) else { continue };
+            let Some(key) = ImportKey::from_resource(resource) else { continue };
             if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
                 input.imports.remove(&key);
                 resource.import = None;

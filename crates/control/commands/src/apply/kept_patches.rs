@@ -7,7 +7,7 @@ use formwork_core_model::{
     Segment, Step, Stored, amend, mask,
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::Forma;
 use formwork_planner::{PatchMark, observed_as_declared};
@@ -19,16 +19,16 @@ use indexmap::IndexMap;
 /// plan as usual.
 pub(super) async fn keep(
     planner: &FormaPlanner,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     forma: &Forma,
     input: &mut FormaPlanInput,
 ) -> Vec<Diagnostic> {
     let mut warnings = Vec::new();
-    if input.rows.iter().all(|row| PatchMark::of(row.declared_metadata()).is_none()) {
+    if input.rows.iter().all(|row| PatchMark::from_metadata(row.declared_metadata()).is_none()) {
         return warnings;
     }
     // A provider may refuse to undo a patch. The schemas then decide. The real plan reports any other error.
-    let consulted = planner.consulted_plan(clearance, input).await;
+    let consulted = planner.consulted_plan(caller, input).await;
     let Ok(trial) = consulted.or_else(|_| planner.forma_plan(input)) else { return warnings };
     let Ok(consent) = by_names(&forma.resources, &trial.plan, &forma.selection.force, &[]) else {
         return warnings;

@@ -60,7 +60,7 @@ pub struct ApplyForma {
 impl ApplyForma {
     /// The project directory, file and environment that the request comes from.
     pub(crate) fn origin(&self) -> Origin {
-        Origin::of(&self.options)
+        Origin::from_options(&self.options)
     }
 
     /// The [origin](Self::origin) of one of its stacks, which in a merged forma has a file of its own.
@@ -94,8 +94,8 @@ impl Formae {
         let project = self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
         let Narrowed { request, unchanged } = narrow(self, principal, &project, request, Intent::Run).await?;
         let request = &*request;
-        let clearance = &self.planner.authorise(principal, &project, Purpose::Apply, &request.forma).await?;
-        let assessed = self.assess_forma(clearance, &project, request, unchanged, Intent::Run).await?;
+        let caller = &self.planner.authorise(principal, &project, Purpose::Apply, &request.forma).await?;
+        let assessed = self.assess_forma(caller, &project, request, unchanged, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         // Watch the operation, in order to restore the previous state if it fails and the request asks for
         // that.

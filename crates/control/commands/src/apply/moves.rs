@@ -6,7 +6,7 @@ use crate::planning::FormaPlanInput;
 use crate::records::former_addresses::FormerRows;
 use crate::records::stacks::{NamedStack, known_stack};
 use formwork_core_model::{Mode, Row, StackKey};
-use formwork_deploy::authorise::{Clearance, Effect};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect};
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ impl ApplyPlanner {
     /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
     pub(crate) async fn allow_moves(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         request: &ApplyForma,
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
@@ -35,7 +35,7 @@ impl ApplyPlanner {
         }
         relocations.readdress = forma.selection.readdress.iter().cloned().collect();
         relocations.take_over = request.options.take_over;
-        relocations.may_connect = clearance.may_connect();
+        relocations.may_connect = caller.may_connect();
 
         let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|declared| declared.id != stack.id);
         if request.mode == Mode::Reconcile {
@@ -51,7 +51,7 @@ impl ApplyPlanner {
         for label in named {
             let stack = known_stack(&self.services, project, label).await?;
             if stack.record.is_some() {
-                clearance.authorise(Effect::Inspect(label.to_owned()).into()).await?;
+                caller.authorise(Effect::Inspect(label.to_owned()).into()).await?;
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
@@ -62,7 +62,7 @@ impl ApplyPlanner {
     /// Loads the rows, and gives an alias to each declaration that has the former address of one. `forma` is the whole one.
     pub(super) async fn load_with_former_rows(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
@@ -78,15 +78,15 @@ impl ApplyPlanner {
         };
         let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
         let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
-        planner.load(clearance, input).await?;
+        planner.load(caller, input).await?;
         let former = FormerRows { reader, request: input.request(planner), is_declared };
         // An alias may move a row to another target, which loading checks.
         if former.before_interruptions(&recorded).await?.add_to(&mut input.desired) {
-            planner.load(clearance, input).await?;
+            planner.load(caller, input).await?;
         }
         let former = FormerRows { reader, request: input.request(planner), is_declared };
-        if former.by_former_labels(clearance).await?.add_to(&mut input.desired) {
-            planner.load(clearance, input).await?;
+        if former.by_former_labels(caller).await?.add_to(&mut input.desired) {
+            planner.load(caller, input).await?;
         }
         Ok(())
     }

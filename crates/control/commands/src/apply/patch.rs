@@ -8,7 +8,7 @@ use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::{without_ignored_changes, without_shared_values};
 use formwork_forma_model::{Annotations, ClassDefaults, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows, without_defaults};
@@ -32,11 +32,11 @@ impl PatchCompleter {
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
     pub(crate) async fn read_partly_declared(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         defaults: &ClassDefaults,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        if !input.consultation.may_read_more() {
+        if !input.provider_plan_cache.may_read_more() {
             return Ok(());
         }
         let mut wanted = BTreeSet::new();
@@ -50,7 +50,7 @@ impl PatchCompleter {
                 wanted.insert(row.id.clone());
             }
         }
-        Box::pin(self.planner.read_deferred(clearance, input, &wanted)).await
+        Box::pin(self.planner.read_deferred(caller, input, &wanted)).await
     }
 
     /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of
@@ -86,7 +86,7 @@ impl PatchCompleter {
         for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
             for resource in &mut stack.resources {
                 let type_name = resource.type_name.clone();
-                let row = match ImportKey::of(resource).and_then(|key| imports.get(&key)) {
+                let row = match ImportKey::from_resource(resource).and_then(|key| imports.get(&key)) {
                     Some(Import::Free(row)) => Some(&**row),
                     _ => (std::iter::once(&resource.label).chain(&resource.alias)).find_map(|label| {
                         own.get(&(stack.id.clone(), type_name.clone(), label.clone())).copied()
@@ -104,7 +104,7 @@ impl PatchCompleter {
                 let own = resource.metadata.lifecycle().clone();
                 lifecycle.depends_on.extend(own.depends_on);
                 lifecycle.ignore_changes.extend(own.ignore_changes);
-                let ignored = IgnoredChanges::of(&Metadata::new(None, lifecycle.clone()));
+                let ignored = IgnoredChanges::from_metadata(&Metadata::new(None, lifecycle.clone()));
                 // Changes that are ignored are not drift, and so are not taken over.
                 let seen = observed
                     .get(&row.id)
@@ -121,7 +121,7 @@ impl PatchCompleter {
                         kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),
                     );
                 }
-                let referents = Referents::of(row, &known, &patched);
+                let referents = Referents::new(row, &known, &patched);
                 lifecycle.depends_on.extend(self.keep_references(resource, row, &before, &referents));
                 resource.set_lifecycle(lifecycle, None);
             }

@@ -17,7 +17,7 @@ pub(super) struct Referents<'a> {
 }
 
 impl<'a> Referents<'a> {
-    pub(super) fn of(row: &Row, known: &'a Rows<'_>, patched: &'a BTreeSet<Label>) -> Self {
+    pub(super) fn new(row: &Row, known: &'a Rows<'_>, patched: &'a BTreeSet<Label>) -> Self {
         let rows = row.references.iter().filter_map(|id| Some(&**known.get(id)?));
         Self { rows: rows.filter(|referent| referent.is_live()).collect(), patched }
     }

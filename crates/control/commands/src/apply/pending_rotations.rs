@@ -11,7 +11,7 @@ use crate::planning::generators::obstacles::Obstacle;
 use crate::records::stacks::stack_labels;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, RowId};
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_identity::Principal;
@@ -23,20 +23,20 @@ impl ApplyPlanner {
     /// Plans a forma with those of its pending rotations that can run.
     pub(crate) async fn prepare_with_rotations<'a>(
         &'a self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &'a ApplyForma,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut choice = RotationChoice::default();
-        let mut planned = Box::pin(self.prepare_forma(clearance, project, request, &mut choice)).await?;
+        let mut planned = Box::pin(self.prepare_forma(caller, project, request, &mut choice)).await?;
         let mut accepted = BTreeSet::new();
         let mut warnings = Vec::new();
         for rotation in choice.left_out {
             let mut tried = accepted.clone();
             tried.insert(rotation.generator.clone());
-            let mut added = Box::pin(self.obstacles_with(clearance, project, request, &tried)).await?;
+            let mut added = Box::pin(self.obstacles_with(caller, project, request, &tried)).await?;
             if !added.is_empty() {
-                let anyway = Box::pin(self.obstacles_with(clearance, project, request, &accepted)).await?;
+                let anyway = Box::pin(self.obstacles_with(caller, project, request, &accepted)).await?;
                 added.retain(|obstacle| !anyway.contains(obstacle));
             }
             if added.is_empty() {
@@ -46,8 +46,8 @@ impl ApplyPlanner {
             }
         }
         if !accepted.is_empty() {
-            let mut choice = RotationChoice::of(accepted);
-            planned = Box::pin(self.prepare_forma(clearance, project, request, &mut choice)).await?;
+            let mut choice = RotationChoice::from_accepted(accepted);
+            planned = Box::pin(self.prepare_forma(caller, project, request, &mut choice)).await?;
         }
         let (mut prepared, checks) = planned;
         prepared.warnings.extend(warnings);
@@ -64,19 +64,19 @@ impl ApplyPlanner {
     ) -> Result<Vec<Obstacle>, ControlError> {
         let mut request = request.clone();
         request.options.plan_hash = None;
-        // The request's own clearance must not gain the effects of a rotation that is postponed.
-        let clearance = &self.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
-        let mut choice = RotationChoice::of(generators.clone());
-        let preview = match Box::pin(self.prepare_forma(clearance, project, &request, &mut choice)).await {
+        // The request's own authorisation must not gain the effects of a rotation that is postponed.
+        let caller = &self.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
+        let mut choice = RotationChoice::from_accepted(generators.clone());
+        let preview = match Box::pin(self.prepare_forma(caller, project, &request, &mut choice)).await {
             Ok((prepared, checks)) => {
-                let request = AssessRequest { clearance, options: &request.options, intent: Intent::Preview };
+                let request = AssessRequest { caller, options: &request.options, intent: Intent::Preview };
                 self.pipeline.assessor.assess(prepared, request, &checks).await
             }
             Err(error) => Err(error),
         };
         // Any change of the forma's own stacks needs their approval.
         let mut obstacles = Obstacle::all(preview, &stack_labels(&request.forma))?;
-        if !clearance.may_connect() {
+        if !caller.may_connect() {
             obstacles.push(Obstacle::new("You may not change all resources that use it".to_owned()));
         }
         Ok(obstacles)

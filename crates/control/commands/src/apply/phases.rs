@@ -33,8 +33,8 @@ use formwork_core_model::{
     ProjectId, Row, StackId, is_target_stack, target_stack,
 };
 use formwork_deploy::assess::PlannedCommand;
-use formwork_deploy::authorise::Clearance;
-use formwork_deploy::consult::Consultation;
+use formwork_deploy::authorise::AuthorisedCaller;
+use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::displacement::TargetConsent;
 use formwork_deploy::pipeline::Pipeline;
@@ -131,36 +131,36 @@ impl ApplyPlanner {
     /// Reads the live state and plans.
     pub(crate) async fn prepare_forma<'a>(
         &'a self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &'a ApplyForma,
         rotations: &mut RotationChoice,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let _phase = progress::enter(Phase::Planning);
-        let (selected, targets) = Box::pin(self.select(clearance, project, request)).await?;
-        let declared = Box::pin(self.declare(clearance, &selected, targets)).await?;
-        let loaded = Box::pin(self.load(clearance, &selected, declared)).await?;
-        let completed = Box::pin(self.complete(clearance, &selected, loaded, rotations)).await?;
-        let planned = Box::pin(self.plan(clearance, &selected, completed)).await?;
-        let recorded = Box::pin(self.record(clearance, &selected, planned)).await?;
-        Box::pin(self.prepare(clearance, request, recorded)).await
+        let (selected, targets) = Box::pin(self.select(caller, project, request)).await?;
+        let declared = Box::pin(self.declare(caller, &selected, targets)).await?;
+        let loaded = Box::pin(self.load(caller, &selected, declared)).await?;
+        let completed = Box::pin(self.complete(caller, &selected, loaded, rotations)).await?;
+        let planned = Box::pin(self.plan(caller, &selected, completed)).await?;
+        let recorded = Box::pin(self.record(caller, &selected, planned)).await?;
+        Box::pin(self.prepare(caller, request, recorded)).await
     }
 
     /// Plans a forma without its dependents in other stacks, and resolves its outputs against that plan.
     pub(crate) async fn planned_outputs(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<PlannedOutputs, ControlError> {
         let _phase = progress::enter(Phase::Planning);
         let rotations = &mut RotationChoice::default();
-        let (selected, targets) = Box::pin(self.select(clearance, project, request)).await?;
-        let declared = Box::pin(self.declare(clearance, &selected, targets)).await?;
-        let loaded = Box::pin(self.load(clearance, &selected, declared)).await?;
+        let (selected, targets) = Box::pin(self.select(caller, project, request)).await?;
+        let declared = Box::pin(self.declare(caller, &selected, targets)).await?;
+        let loaded = Box::pin(self.load(caller, &selected, declared)).await?;
         let Completed { input, mut findings } =
-            Box::pin(self.complete(clearance, &selected, loaded, rotations)).await?;
-        let (open, first) = Box::pin(self.first_plan(clearance, &selected, input, &mut findings)).await?;
+            Box::pin(self.complete(caller, &selected, loaded, rotations)).await?;
+        let (open, first) = Box::pin(self.first_plan(caller, &selected, input, &mut findings)).await?;
         self.forecast(&request.forma, &first, &open.input.rows).of_all_stacks().await
     }
 
@@ -176,18 +176,17 @@ impl ApplyPlanner {
     /// Narrows the request to what its flags select. Also returns the rows of the project's targets.
     async fn select<'a>(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         whole: &'a ApplyForma,
     ) -> Result<(Selected<'a>, Vec<Row>), ControlError> {
         let _stage = Stage::for_names("select", || stack_labels(&whole.forma));
         validate::check_no_repetition(&whole.forma)?;
-        let renames = stack_renames(&self.services, clearance, project, whole).await?;
+        let renames = stack_renames(&self.services, caller, project, whole).await?;
         let narrowed = selection::narrowed(&whole.forma, &whole.options.decisions)?;
         let targets = self.services.reader.rows(&target_stack(project)).await?;
         let selected = narrowed.as_ref().unwrap_or(&*whole.forma);
-        let completed =
-            with_stored_credentials(&self.services, clearance, project, selected, &targets).await?;
+        let completed = with_stored_credentials(&self.services, caller, project, selected, &targets).await?;
         let request = match completed.or(narrowed) {
             Some(forma) => Cow::Owned(ApplyForma { forma: Arc::new(forma), ..whole.clone() }),
             None => Cow::Borrowed(whole),
@@ -198,7 +197,7 @@ impl ApplyPlanner {
     /// Builds the desired state, and authorises and validates it before any object is read.
     async fn declare(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         targets: Vec<Row>,
     ) -> Result<Declared, ControlError> {
@@ -214,14 +213,19 @@ impl ApplyPlanner {
         let imports = |name: &_| self.services.catalog.get(name).map(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
 
-        admit_declarations(&self.pipeline, clearance, &desired, &targets).await?;
-        cover_policies(&self.services, clearance, project, PolicyEdits::of(&request.forma, request.mode))
-            .await?;
-        warnings.extend(check_outputs(&self.services, clearance, project, &request.forma).await?);
+        admit_declarations(&self.pipeline, caller, &desired, &targets).await?;
+        cover_policies(
+            &self.services,
+            caller,
+            project,
+            PolicyEdits::from_forma(&request.forma, request.mode),
+        )
+        .await?;
+        warnings.extend(check_outputs(&self.services, caller, project, &request.forma).await?);
 
         let mut stacks = known_stacks(&self.services, &desired, &request.forma).await?;
         super::safeguards::add_stack_flags(&whole.forma, &mut stacks);
-        self.check_stacks_exist(clearance, project, request, &stacks).await?;
+        self.check_stacks_exist(caller, project, request, &stacks).await?;
         warnings.extend(request.origin().check(
             request.mode,
             &NamedStack::docs(&stacks),
@@ -235,7 +239,7 @@ impl ApplyPlanner {
     /// Loads the rows, pairs them with the declarations, and reads their objects.
     async fn load(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         declared: Declared,
     ) -> Result<Loaded, ControlError> {
@@ -247,14 +251,14 @@ impl ApplyPlanner {
         let mut scope = scope_of(&whole.forma, project);
         scope.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
         let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
-        input.consultation = self.consultation(clearance, project, whole);
+        input.provider_plan_cache = self.provider_plan_cache(caller, project, whole);
 
         moves::add_whole_source(whole, &mut input);
-        self.allow_moves(clearance, request, stacks, &mut input).await?;
+        self.allow_moves(caller, request, stacks, &mut input).await?;
         warnings.extend(stack_alias::check_origins(request, renames)?);
         add_renames(&self.services, renames, stacks, &mut input).await?;
         warnings.extend(self.planner.exclude(&request.forma, &mut input).await?);
-        self.load_with_former_rows(clearance, &whole.forma, stacks, &mut input).await?;
+        self.load_with_former_rows(caller, &whole.forma, stacks, &mut input).await?;
         delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         findings.replacements = still_replaced(findings.replacements, &input.desired);
         Ok(Loaded { input, findings })
@@ -264,7 +268,7 @@ impl ApplyPlanner {
     /// import, and pending rotations.
     async fn complete(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         loaded: Loaded,
         rotations: &mut RotationChoice,
@@ -276,8 +280,8 @@ impl ApplyPlanner {
         super::safeguards::extend_gained(request, stacks, &mut input)?;
         warnings.extend(super::safeguards::inherit(request, stacks, &mut input));
         warnings.extend(
-            Box::pin(StoredVariables::of(&self.pipeline).complete(
-                clearance,
+            Box::pin(StoredVariables::from_pipeline(&self.pipeline).complete(
+                caller,
                 &whole.forma,
                 whole.mode,
                 &mut input,
@@ -285,22 +289,22 @@ impl ApplyPlanner {
             .await?,
         );
         if request.mode == Mode::Patch {
-            self.patches.read_partly_declared(clearance, &whole.forma.defaults, &mut input).await?;
+            self.patches.read_partly_declared(caller, &whole.forma.defaults, &mut input).await?;
             warnings.extend(self.patches.complete_patch(&whole.forma.defaults, &mut input).await?);
-            self.planner.load(clearance, &mut input).await?;
+            self.planner.load(caller, &mut input).await?;
         }
         create_options::drop_spent(&self.services.catalog, &mut input);
         if instances.is_empty() {
-            self.adopter.drop_spent_imports(clearance, &mut input).await?;
+            self.adopter.drop_spent_imports(caller, &mut input).await?;
         }
         // A patch that adopts an object takes its omitted properties from that object.
-        if self.adopter.read_imports(clearance, &mut input, instances).await? {
+        if self.adopter.read_imports(caller, &mut input, instances).await? {
             self.patches.complete_patch(&whole.forma.defaults, &mut input).await?;
         }
         // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
         if is_whole && instances.is_empty() {
-            Box::pin(self.rotations.add_chosen_rotations(clearance, &mut input, rotations)).await?;
+            Box::pin(self.rotations.add_chosen_rotations(caller, &mut input, rotations)).await?;
         }
         Ok(Completed { input, findings })
     }
@@ -308,7 +312,7 @@ impl ApplyPlanner {
     /// Plans the steps of the declared resources.
     async fn first_plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         mut input: FormaPlanInput,
         findings: &mut Findings,
@@ -316,12 +320,12 @@ impl ApplyPlanner {
         let Selected { whole, request, .. } = selected;
         input.watched = lookups::watched_references(&whole.forma);
         if whole.mode == Mode::Reconcile && !whole.options.force {
-            let keeping = kept_patches::keep(&self.planner, clearance, &whole.forma, &mut input);
+            let keeping = kept_patches::keep(&self.planner, caller, &whole.forma, &mut input);
             findings.warnings.extend(Box::pin(keeping).await);
         }
-        let mut open = self.planner.begin_plan(clearance, input, plan_options(whole, &request.forma)).await?;
+        let mut open = self.planner.begin_plan(caller, input, plan_options(whole, &request.forma)).await?;
         let first =
-            Box::pin(self.plan_declared(clearance, &mut open.input, &request.forma, &findings.replacements))
+            Box::pin(self.plan_declared(caller, &mut open.input, &request.forma, &findings.replacements))
                 .await?;
         Ok((open, first))
     }
@@ -329,14 +333,14 @@ impl ApplyPlanner {
     /// Plans the steps, and rejects a plan that contradicts the forma's imports, lookups or outputs.
     async fn plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         completed: Completed,
     ) -> Result<Planned, ControlError> {
         let Selected { whole, request, .. } = selected;
         let Completed { input, mut findings } = completed;
-        let (open, first) = Box::pin(self.first_plan(clearance, selected, input, &mut findings)).await?;
-        let mut state = self.planner.finish_plan(clearance, open, first).await?;
+        let (open, first) = Box::pin(self.first_plan(caller, selected, input, &mut findings)).await?;
+        let mut state = self.planner.finish_plan(caller, open, first).await?;
         self.forecast(&whole.forma, &state.output, &state.input.rows).check_lookups_agree().await?;
 
         let input = &state.input;
@@ -351,19 +355,19 @@ impl ApplyPlanner {
         crate::planning::lookups::checks::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
-        self.check_computable_outputs(clearance, &whole.forma, plan).await?;
+        self.check_computable_outputs(caller, &whole.forma, plan).await?;
         if request.mode == Mode::Patch {
             patch_marks::mark(input, plan);
         }
-        object_requests::hand_over(&input.desired, plan, &mut state.output.handover)?;
-        upstreams::order_as_declared(&request.forma, plan, &mut state.output.handover);
+        object_requests::hand_over(&input.desired, plan, &mut state.output.attachments)?;
+        upstreams::order_as_declared(&request.forma, plan, &mut state.output.attachments);
         Ok(Planned { state, findings })
     }
 
     /// Adds the changes to the records of stacks and policies, which have no steps, and the warnings about stacks.
     async fn record(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         selected: &Selected<'_>,
         planned: Planned,
     ) -> Result<Recorded, ControlError> {
@@ -376,8 +380,7 @@ impl ApplyPlanner {
         let mut changes =
             records_for(&self.services, &request.forma, request.mode, &request.origin(), &stacks, plan)
                 .await?;
-        warnings
-            .extend(follow_renames(&self.services, clearance, renames, &stacks, plan, &mut changes).await?);
+        warnings.extend(follow_renames(&self.services, caller, renames, &stacks, plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(earlier_versions(&self.services, project, &stacks).await?);
@@ -392,7 +395,7 @@ impl ApplyPlanner {
         }
         settings::attach_declared(&request.forma, plan, settings);
         warnings.extend(emptied_stacks(&self.services, request, &stacks, &doubtful, plan).await?);
-        warnings.extend(left_by_apply(&self.services, clearance, whole, plan).await?);
+        warnings.extend(left_by_apply(&self.services, caller, whole, plan).await?);
         plan.restore = request.options.restores.then_some(RestoreRole::Apply);
         Ok(Recorded { state, records, warnings })
     }
@@ -400,13 +403,13 @@ impl ApplyPlanner {
     /// Fixes the plan's hash, and gives it the inputs of the guards.
     async fn prepare(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         whole: &ApplyForma,
         recorded: Recorded,
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let Recorded { state, records, warnings } = recorded;
         let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &state.consent, &state.input.desired);
-        let (prepared, checks) = self.planner.prepare(clearance, state, warnings).await?;
+        let (prepared, checks) = self.planner.prepare(caller, state, warnings).await?;
         let target_consent = target_consent(whole);
         Ok((PreparedPlan { records, adopt_unchanged, target_consent, ..prepared }, checks))
     }
@@ -482,30 +485,37 @@ impl ApplyPlanner {
         planned.is_ok_and(|planning| !changes_targets(&planning.plan))
     }
 
-    /// Starts the consultation for a plan, with the reads that its request asks for.
-    fn consultation(&self, clearance: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
-        let mut consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
-        consultation.wants_reports = request.options.wants_reports;
-        consultation.repeatable.clone_from(&request.options.repeatable_questions);
-        consultation.postpone_roots();
-        consultation.deferred.mode = request.options.refresh;
-        consultation.deferred.forced = selection::forced(&request.forma, &request.options.decisions, project);
-        consultation.deferred.forces_all = request.options.force;
-        consultation
+    /// Creates the cache of provider plans for a request, with the reads that its request asks for.
+    fn provider_plan_cache(
+        &self,
+        caller: &AuthorisedCaller,
+        project: &ProjectId,
+        request: &ApplyForma,
+    ) -> ProviderPlanCache {
+        let mut provider_plan_cache =
+            self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
+        provider_plan_cache.wants_reports = request.options.wants_reports;
+        provider_plan_cache.repeatable.clone_from(&request.options.repeatable_questions);
+        provider_plan_cache.postpone_roots();
+        provider_plan_cache.deferred.mode = request.options.refresh;
+        provider_plan_cache.deferred.forced =
+            selection::forced(&request.forma, &request.options.decisions, project);
+        provider_plan_cache.deferred.forces_all = request.options.force;
+        provider_plan_cache
     }
 
     /// The first plan of an apply. It adopts discovered objects, and has the targets' stack only if a target changes,
     /// so that targets which a forma only declares are not locked.
     async fn plan_declared(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         forma: &Forma,
         replacements: &TargetReplacements,
     ) -> Result<PlanOutput, ControlError> {
-        let output = self.adopter.plan_adopting_found(clearance, &forma.defaults, input).await?;
+        let output = self.adopter.plan_adopting_found(caller, &forma.defaults, input).await?;
         self.planner
-            .check_replacements_portable(clearance, forma, replacements, &output.plan, &input.rows)
+            .check_replacements_portable(caller, forma, replacements, &output.plan, &input.rows)
             .await?;
         let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
         if !has_targets
@@ -514,8 +524,8 @@ impl ApplyPlanner {
             return Ok(output);
         }
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
-        self.planner.load(clearance, input).await?;
-        self.planner.consulted_plan(clearance, input).await
+        self.planner.load(caller, input).await?;
+        self.planner.consulted_plan(caller, input).await
     }
 }
 

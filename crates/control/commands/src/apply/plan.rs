@@ -16,7 +16,7 @@ use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::ProjectId;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan};
-use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::shared::request::Intent;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -48,10 +48,9 @@ impl Formae {
             let Narrowed { request, unchanged } =
                 narrow(self, principal, &project, request, Intent::Preview).await?;
             let request = &*request;
-            let clearance =
-                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            let caller = &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             let preview =
-                self.assess_forma(clearance, &project, request, unchanged, Intent::Preview).await?.preview();
+                self.assess_forma(caller, &project, request, unchanged, Intent::Preview).await?.preview();
             let snapshot =
                 plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
             Ok(PlannedForma {
@@ -75,17 +74,16 @@ impl Formae {
     ) -> BoxFuture<'a, Result<PlannedOutputs, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
-            let clearance =
-                &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
+            let caller = &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             check_project_exists(&self.services, &project).await?;
-            ApplyPlanner::new(self).planned_outputs(clearance, &project, request).await
+            ApplyPlanner::new(self).planned_outputs(caller, &project, request).await
         })
     }
 
     /// Plans a forma, and assesses its plan. `unchanged` has the stacks that were [left out](narrow) of it.
     pub(crate) async fn assess_forma<'a>(
         &self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &ProjectId,
         request: &'a ApplyForma,
         unchanged: Option<Box<UnchangedStacks>>,
@@ -93,7 +91,7 @@ impl Formae {
     ) -> Result<AssessedPlan<'a>, ControlError> {
         check_project_exists(&self.services, project).await?;
         let applies = ApplyPlanner::new(self);
-        let (mut prepared, mut checks) = applies.prepare_with_rotations(clearance, project, request).await?;
+        let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
         prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
@@ -101,12 +99,12 @@ impl Formae {
             Intent::Preview => prepared.notes = notes::lines(&request.forma, &prepared.plan),
             Intent::Save | Intent::Review => {
                 prepared.notes =
-                    notes::notes(&self.services.catalog, &request.forma, &prepared.plan).saved(clearance);
+                    notes::notes(&self.services.catalog, &request.forma, &prepared.plan).saved(caller);
                 prepared.takes_decisions_later = true;
             }
             Intent::Run => {
                 prepared.notes = notes::notes(&self.services.catalog, &request.forma, &prepared.plan);
-                sign_policies(&self.services, clearance, project, &mut prepared.records).await?;
+                sign_policies(&self.services, caller, project, &mut prepared.records).await?;
             }
         }
         if intent != Intent::Preview {
@@ -116,15 +114,15 @@ impl Formae {
             prepared.file_changes = applies.file_changes(project, request, &checks.warnings).await?;
             Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared)).await?;
             if prepared.plan.is_no_op() {
-                prepared.confirms = super::confirmed_parts::of(request, &prepared.plan);
+                prepared.confirms = super::confirmed_parts::by_stack(request, &prepared.plan);
             }
         }
         if let Some(unchanged) = unchanged {
             unchanged.add_to(&mut prepared, &mut checks, intent);
         }
         // If the request asks for a restore after a failure, prepare what that needs.
-        self.restorer.arm(clearance, &mut prepared, &request.options, intent).await?;
-        let request = AssessRequest { clearance, options: &request.options, intent };
+        self.restorer.arm(caller, &mut prepared, &request.options, intent).await?;
+        let request = AssessRequest { caller, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 }

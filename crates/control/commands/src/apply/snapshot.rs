@@ -82,7 +82,7 @@ impl<'a> SnapshotBuilder<'a> {
                 resources[position].reports.push(Secret::new(found));
             }
         }
-        let positions = Positions::of(&resources);
+        let positions = Positions::from_resources(&resources);
         for declared in &forma.resources {
             let found =
                 positions.find(&declared.stack, declared.label.as_str(), Some(declared.type_name.as_str()));
@@ -110,8 +110,8 @@ impl<'a> SnapshotBuilder<'a> {
         let references = steps.iter().flat_map(|step| &step.references);
         let current = row.and_then(|row| row.current.as_ref());
         let has_workspace = match sent {
-            Some(sent) => CallView::of(sent).is_root(),
-            None => current.is_some_and(|object| CallView::of(&object.sent).is_root()),
+            Some(sent) => CallView::new(sent).is_root(),
+            None => current.is_some_and(|object| CallView::new(&object.sent).is_root()),
         };
         let mut resource = PlannedResource {
             stack: stack.map(|stack| stack.key.name.to_string()).unwrap_or_default(),
@@ -248,7 +248,7 @@ fn with_placeholders(planned: &Planned) -> Json {
 struct Positions(HashMap<(String, String), Vec<(usize, String)>>);
 
 impl Positions {
-    fn of(resources: &[PlannedResource]) -> Self {
+    fn from_resources(resources: &[PlannedResource]) -> Self {
         let mut all: HashMap<_, Vec<_>> = HashMap::new();
         for (position, resource) in resources.iter().enumerate() {
             let key = (resource.stack.clone(), resource.label.clone());

@@ -14,7 +14,7 @@ use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan, ProjectId,
     StackDesired, StackKey, TypeName,
 };
-use formwork_deploy::authorise::{Clearance, Effect};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect};
 use formwork_forma_model::{Forma, Stack};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -41,7 +41,7 @@ impl StackRename {
 /// only part of the stack.
 pub(crate) async fn stack_renames(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     request: &ApplyForma,
 ) -> Result<Vec<StackRename>, ControlError> {
@@ -63,7 +63,7 @@ pub(crate) async fn stack_renames(
             Some(Some(former)) if former.label == alias => continue,
             Some(_) => true,
         };
-        clearance.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
+        caller.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
         if would_merge {
             return Err(both_exist(forma, stack, alias));
         }
@@ -130,7 +130,7 @@ pub(crate) async fn add_renames(
 /// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
 pub(crate) async fn follow_renames(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     renames: &[StackRename],
     named: &[NamedStack],
     plan: &Plan,
@@ -158,7 +158,7 @@ pub(crate) async fn follow_renames(
             continue;
         }
         if follow_outputs(services, &plan.project, &id, &mut doc.outputs, &moves) {
-            if clearance.sees_stack(&label) {
+            if caller.sees_stack(&label) {
                 warnings.push(outputs_follow(&label));
             }
             changes.writes.push(ObjectWrite::Update(doc.change(&original)));

@@ -83,7 +83,7 @@ pub(crate) fn narrow<'a, 'r: 'a>(
             return Ok(Narrowed { request: Cow::Borrowed(request), unchanged: None });
         }
         let (preview, warnings) = Box::pin(preview_whole(formae, principal, project, request)).await?;
-        let changed = Changed::of(request, &preview);
+        let changed = Changed::new(request, &preview);
 
         let mut whole = preview.prepared;
         if intent != Intent::Preview {
@@ -120,7 +120,7 @@ async fn add_side_records(
     whole.file_changes.retain(|change| !changed.stacks.contains(&StackId::from(change.id.as_str())));
     // The change of one stack must not outdate the saved plans of all others.
     if changed.is_empty() {
-        whole.confirms = confirmed_parts::of(request, &whole.plan);
+        whole.confirms = confirmed_parts::by_stack(request, &whole.plan);
     }
     Ok(())
 }
@@ -147,15 +147,15 @@ async fn preview_whole(
     project: &ProjectId,
     request: &ApplyForma,
 ) -> Result<(Preview, Vec<Diagnostic>), ControlError> {
-    let clearance = &formae.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
+    let caller = &formae.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
     let applies = ApplyPlanner::new(formae);
-    let (mut prepared, mut checks) = applies.prepare_with_rotations(clearance, project, request).await?;
+    let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
     prepared.declared_stacks = declared_stacks(&request.forma, &prepared.plan);
     let warnings = std::mem::take(&mut checks.warnings);
     // These are about the narrowed plan.
     let options =
         RequestOptions { plan_hash: None, review_id: None, emergency: None, ..request.options.clone() };
-    let assessing = AssessRequest { clearance, options: &options, intent: Intent::Preview };
+    let assessing = AssessRequest { caller, options: &options, intent: Intent::Preview };
     let assessed = formae.pipeline.assessor.assess(prepared, assessing, &checks).await?;
     Ok((assessed.preview(), warnings))
 }
@@ -169,7 +169,7 @@ struct Changed {
 }
 
 impl Changed {
-    fn of(request: &ApplyForma, preview: &Preview) -> Self {
+    fn new(request: &ApplyForma, preview: &Preview) -> Self {
         let forma = &*request.forma;
         let prepared = &preview.prepared;
         let plan = &*prepared.plan;

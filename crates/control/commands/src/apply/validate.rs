@@ -29,7 +29,7 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
+            let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_no_repetition(forma)?;
             let targets = self.services.reader.rows(&target_stack(&project)).await?;
             let request = DesireRequest {
@@ -39,13 +39,13 @@ impl Formae {
                 catalog: &*self.services.catalog,
             };
             let desired = desired(forma, &request);
-            clearance.authorise_declared(&desired, &targets).await?;
+            caller.authorise_declared(&desired, &targets).await?;
             check_api_versions(&self.services, forma, &targets).await?;
             check_valid(&self.services, forma, &desired, &targets)?;
             if !with_providers {
                 return Ok(());
             }
-            let found = self.pipeline.consultant.ask_providers(&clearance, &desired).await?;
+            let found = self.pipeline.provider_planner.ask_providers(&caller, &desired).await?;
             if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
         })
     }
@@ -72,7 +72,7 @@ impl Formae {
                 on_failure: OnFailure::Continue,
                 catalog: &*self.services.catalog,
             };
-            let result = self.pipeline.consultant.validate_roots(&desired(forma, &request)).await;
+            let result = self.pipeline.provider_planner.validate_roots(&desired(forma, &request)).await;
             if result.found.has_errors() {
                 Err(ControlError::invalid_template(&result.found))
             } else {

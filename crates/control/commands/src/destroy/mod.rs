@@ -29,7 +29,7 @@ use formwork_core_model::{
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks, GuardContext};
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose, each_ref};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose, each_ref};
 use formwork_deploy::locate::places::Places;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -130,7 +130,8 @@ impl DestroySelector {
     fn row_filter(&self) -> Result<RowFilter<'_>, ControlError> {
         match self {
             Self::Declared(forma) if !forma.selection.only.is_empty() => {
-                let named = OnlySelection::of(forma)?.whole.into_iter().map(|at| &forma.resources[at]);
+                let named =
+                    OnlySelection::from_forma(forma)?.whole.into_iter().map(|at| &forma.resources[at]);
                 Ok(RowFilter::Declared {
                     resources: named
                         .map(|resource| (&*resource.stack, &resource.type_name, &resource.label))
@@ -212,7 +213,7 @@ struct DestroySet {
 
 impl DestroySet {
     /// Selects the live rows of a request in `all`, the rows by stack label, and follows the references to them.
-    fn of(
+    fn from_request(
         request: &DestroyForma,
         stacks: &[StackRecord],
         all: &[(String, Vec<Row>)],
@@ -224,7 +225,7 @@ impl DestroySet {
         Ok(Self::selecting(all, is_selected))
     }
 
-    /// Like [`Self::of`], for the rows that `is_selected` accepts with the label of their stack.
+    /// Like [`Self::from_request`], for the rows that `is_selected` accepts with the label of their stack.
     fn selecting(all: &[(String, Vec<Row>)], is_selected: impl Fn(&str, &Row) -> bool) -> Self {
         let live = || {
             let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
@@ -259,7 +260,11 @@ impl DestroySet {
 }
 
 /// The error for a destroy that has dependents and may not cascade.
-fn still_referenced(clearance: &Clearance, what: &DestroySelector, dependents: Vec<Json>) -> ControlError {
+fn still_referenced(
+    caller: &AuthorisedCaller,
+    what: &DestroySelector,
+    dependents: Vec<Json>,
+) -> ControlError {
     let others = match what {
         DestroySelector::Declared(_) if what.whole_forma().is_none() => "depend on those of `--only`",
         DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
@@ -270,13 +275,13 @@ fn still_referenced(clearance: &Clearance, what: &DestroySelector, dependents: V
         "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",
         dependents.len()
     );
-    listing_dependents(clearance, message, dependents)
+    listing_dependents(caller, message, dependents)
 }
 
 /// A `STILL_REFERENCED` error that names the dependents, except in stacks that the caller may not see.
-fn listing_dependents(clearance: &Clearance, message: String, mut dependents: Vec<Json>) -> ControlError {
+fn listing_dependents(caller: &AuthorisedCaller, message: String, mut dependents: Vec<Json>) -> ControlError {
     let is_hidden = |dependent: &&mut Json| {
-        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !clearance.sees_stack(stack))
+        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !caller.sees_stack(stack))
     };
     for hidden in dependents.iter_mut().filter(is_hidden) {
         *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
@@ -288,7 +293,7 @@ fn listing_dependents(clearance: &Clearance, message: String, mut dependents: Ve
 /// Rejects the destroy if other resources depend on the call, since any object may feed its outputs. `all` has the rows by
 /// stack label.
 pub(crate) fn check_no_dependents(
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     call: &Resource,
     all: &[(String, Vec<Row>)],
 ) -> Result<(), ControlError> {
@@ -305,7 +310,7 @@ pub(crate) fn check_no_dependents(
         dependents.len(),
         call.label
     );
-    Err(listing_dependents(clearance, message, dependents))
+    Err(listing_dependents(caller, message, dependents))
 }
 
 /// The warning of a simulation whose destroy would fail with [`still_referenced`].
@@ -381,13 +386,14 @@ impl Formae {
         request: &DestroyForma,
         intent: Intent,
     ) -> Result<AppliedForma, ControlError> {
-        let origin = &Origin::of(&request.options);
+        let origin = &Origin::from_options(&request.options);
         let loading = Stage::for_names("load", || request.what.named());
         let mut all = stack_rows(&self.services, project).await?;
         let stacks = all_stacks(&*self.services.reader, project).await?;
         drop(loading);
         crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
-        let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
+        let DestroySet { to_delete, selected, dependents } =
+            DestroySet::from_request(request, &stacks, &all)?;
         if to_delete.is_empty() {
             check_project_known(&*self.services.reader, principal, project).await?;
         }
@@ -398,19 +404,19 @@ impl Formae {
         let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-        let clearance = &self.clear_destroy(principal, project, request, named, intent).await?;
-        clearance.authorise(target_deletions(&all, going)).await?;
+        let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
+        caller.authorise(target_deletions(&all, going)).await?;
         let mut warnings = self.check_origin(project, request, &all, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {
             warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
         }
         if !dependents.is_empty() && !request.options.cascade {
             if !may_cascade {
-                return Err(still_referenced(clearance, &request.what, dependents));
+                return Err(still_referenced(caller, &request.what, dependents));
             }
             warnings.push(would_cascade(dependents.len()));
         }
-        if clearance.actor.as_str() == EXPIRER {
+        if caller.actor.as_str() == EXPIRER {
             // Objects on a reaped target may still exist, so only a user may decide to forget them.
             let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
             let targets: Vec<_> = rows.filter_map(Row::target).collect();
@@ -430,12 +436,12 @@ impl Formae {
             }
             None => RecordChanges::default(),
         };
-        cover_policies(&self.services, clearance, project, PolicyEdits::deleting(&settings)).await?;
+        cover_policies(&self.services, caller, project, PolicyEdits::deleting(&settings)).await?;
         // Plan the deletions, with the forma's credentials where the stored ones do not work.
         let mut known_places = Places::default();
         let credentials = match &request.what {
             DestroySelector::Declared(forma) => {
-                self.credentials_of(clearance, project, forma, &all, &to_delete, &mut known_places).await?
+                self.credentials_of(caller, project, forma, &all, &to_delete, &mut known_places).await?
             }
             DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
         };
@@ -444,7 +450,7 @@ impl Formae {
                 || request.options.saved_at.is_some()
                 || request.options.review_id.is_some();
             let declaring =
-                self.planner.destroy_roots_as_declared(clearance, project, forma, &all, &to_delete, is_saved);
+                self.planner.destroy_roots_as_declared(caller, project, forma, &all, &to_delete, is_saved);
             warnings.extend(Box::pin(declaring).await?);
         }
         let mut prepared = PreparedPlan {
@@ -454,14 +460,14 @@ impl Formae {
         };
         prepared.secrets.extend(credentials);
         let plan = Arc::make_mut(&mut prepared.plan);
-        order_as_applied(&self.services, request.what.forma(), plan, &mut prepared.handover).await?;
+        order_as_applied(&self.services, request.what.forma(), plan, &mut prepared.attachments).await?;
         if prepared.plan.order.is_some() {
             prepared.hash = prepared.plan.hash();
         }
-        Box::pin(self.pipeline.preparer.complete_hooks(clearance, &mut prepared, &all)).await?;
+        Box::pin(self.pipeline.preparer.complete_hooks(caller, &mut prepared, &all)).await?;
         if let Some(forma) = request.what.whole_forma() {
             let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-            warnings.extend(left_by_destroy(&self.services, clearance, run, &all, &prepared.plan).await?);
+            warnings.extend(left_by_destroy(&self.services, caller, run, &all, &prepared.plan).await?);
         }
         if let Some(forma) = request.what.forma() {
             prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
@@ -485,7 +491,7 @@ impl Formae {
             services: &self.services,
         };
         let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
-        let request = AssessRequest { clearance, options: &request.options, intent };
+        let request = AssessRequest { caller, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
         applied.planned.composition = composition;
@@ -507,7 +513,7 @@ impl Formae {
     /// The credentials in a forma that deleting the `to_delete` rows needs, because the stored ones no longer work.
     async fn credentials_of(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         forma: &Forma,
         all: &[(String, Vec<Row>)],
@@ -528,7 +534,7 @@ impl Formae {
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
         );
         let going: Vec<&Row> = stored().filter(|row| to_delete.contains(&row.id)).collect();
-        self.pipeline.observer.declared_credentials(clearance, &declared, &rows, &going, places).await
+        self.pipeline.observer.declared_credentials(caller, &declared, &rows, &going, places).await
     }
 
     /// Authorises a destroy in these stacks.
@@ -539,7 +545,7 @@ impl Formae {
         request: &DestroyForma,
         stacks: BTreeSet<String>,
         intent: Intent,
-    ) -> Result<Clearance, ControlError> {
+    ) -> Result<AuthorisedCaller, ControlError> {
         // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, principal.actor.as_str()) {
             let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
@@ -554,15 +560,15 @@ impl Formae {
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
         let purpose = Purpose::Destroy.before_review(intent, principal, project, &stacks);
-        let clearance = self
+        let caller = self
             .pipeline
             .authoriser
             .authorise(principal, project, purpose, Effects::on_stacks(stacks))
             .await?;
         if let DestroySelector::Stack(stack) = &request.what {
-            confine_policy_run(&self.services, &clearance, project, stack).await?;
+            confine_policy_run(&self.services, &caller, project, stack).await?;
         }
-        Ok(clearance)
+        Ok(caller)
     }
 
     /// Checks the request's origin against the stacks that it names, finds or cascades to.
@@ -585,7 +591,7 @@ impl Formae {
             }
         }
         let forma = request.what.forma();
-        let origin = Origin::of(&request.options);
+        let origin = Origin::from_options(&request.options);
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks), forma)?;
         warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);
         Ok(warnings)

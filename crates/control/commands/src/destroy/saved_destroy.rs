@@ -25,12 +25,12 @@ pub struct SavedDestroy {
 }
 
 impl SavedDestroy {
-    pub fn of(request: DestroyForma, versions: Option<SavedVersions>) -> Self {
+    pub fn from_request(request: DestroyForma, versions: Option<SavedVersions>) -> Self {
         Self {
             versions,
-            what: SavedSelector::of(request.what),
+            what: SavedSelector::from_selector(request.what),
             cascade: request.options.cascade,
-            origin: Origin::of(&request.options),
+            origin: Origin::from_options(&request.options),
         }
     }
 
@@ -51,7 +51,7 @@ pub fn declared_roots(request: &DestroyForma, plan: &Plan) -> Vec<Json> {
     let Some(forma) = request.what.forma() else { return Vec::new() };
     let mut roots = Vec::new();
     for resource in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-        let call = CallView::of(&resource.properties);
+        let call = CallView::new(&resource.properties);
         let stack = stack_id(&plan.project, &resource.stack);
         let deletes_it = |step: &Step| {
             matches!(step.action, Action::Delete { .. })
@@ -76,11 +76,12 @@ enum SavedSelector {
 }
 
 impl SavedSelector {
-    fn of(selector: DestroySelector) -> Self {
+    fn from_selector(selector: DestroySelector) -> Self {
         match selector {
-            DestroySelector::Declared(forma) => {
-                Self::Declared { forma: wire::write(&forma), places: Places::of(&forma.source_map).to_json() }
-            }
+            DestroySelector::Declared(forma) => Self::Declared {
+                forma: wire::write(&forma),
+                places: Places::from_source_map(&forma.source_map).to_json(),
+            },
             DestroySelector::Found(query) => Self::Found(query),
             DestroySelector::Stack(label) => Self::Stack(label),
         }

@@ -17,7 +17,7 @@ use formwork_core_model::{
     Catalog as _, Certainty, ErrorCode, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret,
     SecretSlots, StoredLeaf, TypeName, Visibility, is_target_stack, target_stack,
 };
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_engine::OpenedRow;
 use formwork_engine_core::shown_by;
 use formwork_forma_model::export::{
@@ -63,21 +63,21 @@ impl State {
             let effects =
                 [Effect::Refer(stack.to_owned()), secret_of(stack, Effect::exported_secrets(stack))];
             // The right to plan is not enough: a plan shows no secret.
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, project, Purpose::Apply, effects.into_iter().collect())
                 .await?;
             self.pipeline.versions.follow([stack_id(project, stack)].into()).await?;
-            let records = self.records(clearance, project, stack).await?;
+            let records = self.records(caller, project, stack).await?;
             let Some(exporter) = exporter else {
                 return Err(ControlError::validation("This server was built without an exporter."));
             };
-            let readable_targets = self.cover_export(clearance, &records).await?;
-            clearance.audit_secrets().await?;
-            let snapshot = self.snapshot(clearance, project, &records, &readable_targets).await?;
+            let readable_targets = self.cover_export(caller, &records).await?;
+            caller.audit_secrets().await?;
+            let snapshot = self.snapshot(caller, project, &records, &readable_targets).await?;
             // An export takes no lock, so an operation may have run between two of its reads.
-            let again = self.records(clearance, project, stack).await?;
+            let again = self.records(caller, project, stack).await?;
             if again.revisions() != records.revisions() || again.stack.doc() != records.stack.doc() {
                 let message = format!("The stack '{stack}' changed while it was exported. Export it again.");
                 return Err(ControlError::new(ErrorCode::OperationInProgress, message));
@@ -90,7 +90,7 @@ impl State {
     /// stack.
     async fn records(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         label: &str,
     ) -> Result<ExportRecords, ControlError> {
@@ -101,8 +101,8 @@ impl State {
                 format!("There is no stack '{label}'."),
             ));
         };
-        crate::records::selection::check_stack_environment(clearance, &record.doc)?;
-        self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
+        crate::records::selection::check_stack_environment(caller, &record.doc)?;
+        self.pipeline.locks.ensure_idle(caller, &stack.id).await?;
         let mut rows = self.services.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
@@ -124,20 +124,20 @@ impl State {
     /// read.
     async fn cover_export(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         records: &ExportRecords,
     ) -> Result<BTreeSet<RowId>, ControlError> {
         let label = &records.stack.label;
         let mut effects = Effects::default();
         let mut readable = BTreeSet::new();
-        let closed = clearance.closed_targets(Purpose::List).await?;
+        let closed = caller.closed_targets(Purpose::List).await?;
         for target in &records.targets {
             let name = target.label.as_str();
             // Asking for a target that the caller may not use makes the check below fail.
             if closed.contains(name) {
                 effects.add_use(name);
-            } else if clearance.would_allow(Effect::UseTarget(name.to_owned())).await?
-                && clearance.would_allow(Effect::MoveSecrets(name.to_owned())).await?
+            } else if caller.would_allow(Effect::UseTarget(name.to_owned())).await?
+                && caller.would_allow(Effect::MoveSecrets(name.to_owned())).await?
             {
                 readable.insert(target.id.clone());
                 effects.add(secret_of(label, format!("target {name}")));
@@ -161,14 +161,14 @@ impl State {
                 effects.add(secret_of(&stack, format!("{stack}/{}", source.label)));
             }
         }
-        clearance.authorise(effects).await?;
+        caller.authorise(effects).await?;
         Ok(readable)
     }
 
     /// Builds the exporter's input: resources, targets and outputs, with the secrets that the caller may read.
     async fn snapshot(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         records: &ExportRecords,
         readable_targets: &BTreeSet<RowId>,
@@ -186,10 +186,10 @@ impl State {
             resource.references = row.references.iter().filter_map(|id| positions.get(id).copied()).collect();
             let mut opened = OpenedRow::default();
             if self.may_keep_private(&row.type_name) {
-                opened = self.pipeline.observer.open_row(clearance, row).await?;
+                opened = self.pipeline.observer.open_row(caller, row).await?;
                 let properties = properties_of(&self.services, project, row, &mut known).await?;
                 let declared = crate::records::from_rows::expression(&properties);
-                load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
+                load_referred(&self.services, caller, project, &declared, &mut resolver.stacks).await?;
                 resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
                 let lifecycle = lifecycle_of(&self.services, project, row, &mut known).await?;
                 let dependencies = lifecycle.depends_on.into_iter();
@@ -206,14 +206,14 @@ impl State {
         for row in &records.targets {
             let properties = properties_of(&self.services, project, row, &mut Rows::new()).await?;
             let declared = crate::records::from_rows::expression(&properties);
-            load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
+            load_referred(&self.services, caller, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {
-                secrets = self.pipeline.observer.open_row(clearance, row).await?.secrets;
-                self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;
+                secrets = self.pipeline.observer.open_row(caller, row).await?.secrets;
+                self.fetch_referenced_secrets(caller, project, &declared, &mut resolver).await?;
             }
             let declaration = resolver.of_row(row, &properties, &secrets);
-            let target = TargetView::of(&declaration);
+            let target = TargetView::new(&declaration);
             snapshot.targets.push(SnapshotTarget {
                 label: row.label.to_string(),
                 namespace: target.namespace().unwrap_or_default().to_owned(),
@@ -234,8 +234,8 @@ impl State {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
                 return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
             };
-            load_referred(&self.services, clearance, project, &declared, &mut resolver.stacks).await?;
-            self.fetch_referenced_secrets(clearance, project, &declared, &mut resolver).await?;
+            load_referred(&self.services, caller, project, &declared, &mut resolver.stacks).await?;
+            self.fetch_referenced_secrets(caller, project, &declared, &mut resolver).await?;
             snapshot.outputs.push((name, resolver.of_output(&declared, is_secret)));
         }
         snapshot.failures = resolver.failures;
@@ -246,7 +246,7 @@ impl State {
     /// read, or that its provider does not give, is left out, and the exporter names it.
     async fn fetch_referenced_secrets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         value: &Expr,
         resolver: &mut ReferenceResolver,
@@ -261,13 +261,13 @@ impl State {
             if is_exported
                 || is_public
                 || is_target_stack(&row.stack)
-                || !clearance.would_allow(effect.clone()).await?
+                || !caller.would_allow(effect.clone()).await?
             {
                 continue;
             }
-            clearance.authorise(effect.into()).await?;
-            clearance.audit_secrets().await?;
-            match self.pipeline.observer.reveal(clearance, project, row, &reference).await {
+            caller.authorise(effect.into()).await?;
+            caller.audit_secrets().await?;
+            match self.pipeline.observer.reveal(caller, project, row, &reference).await {
                 Ok(secret) => _ = resolver.revealed.insert(reference.clone(), secret),
                 Err(error) => resolver.failures.push(error.message),
             }

@@ -127,7 +127,7 @@ impl CommandState {
     }
 
     /// The state that a record shows. It does not show whether a running command was asked to stop.
-    pub fn of(record: &OperationRecord) -> Self {
+    pub fn from_record(record: &OperationRecord) -> Self {
         let canceled = ErrorCode::Canceled.as_str();
         match (record.status, &record.failure) {
             (OperationStatus::Pending, _) => Self::NotStarted,
@@ -207,7 +207,7 @@ impl Searchable for SearchedCommand<'_> {
             "id" => record.id.as_str(),
             "client" => record.actor.as_str(),
             "command" => command(record.kind),
-            "status" => CommandState::of(record).as_str(),
+            "status" => CommandState::from_record(record).as_str(),
             "stack" => return stacks_of(record).map(Cow::Borrowed).collect(),
             "managed" => return vec![truth(true)],
             _ => return Vec::new(),
@@ -294,7 +294,7 @@ impl Operations {
 
     /// The state of a command. A running one's record does not show whether it was asked to stop.
     async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
-        let state = CommandState::of(record);
+        let state = CommandState::from_record(record);
         if state == CommandState::InProgress
             && self.services.reader.cancel_request(&record.id).await?.is_some()
         {

@@ -1,7 +1,7 @@
 //! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
 
-use super::generators::new_followers;
+use super::generators::new_secret_consumers;
 use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
 use super::{FormaPlanInput, FormaPlanner};
@@ -12,7 +12,7 @@ use formwork_core_model::{
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
     is_target_stack, stricter, target_stack,
 };
-use formwork_deploy::authorise::{Clearance, HIDDEN_RESOURCE};
+use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
 use formwork_deploy::shared::targets::replacement::{cannot_move, last_key, leaving};
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
@@ -86,40 +86,40 @@ impl FormaPlanner {
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
     pub(crate) async fn extend(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         plan: &Plan,
         on_failure: OnFailure,
     ) -> Result<bool, ControlError> {
         let mut reached = self.new_dependents(plan, input).await?;
-        for row in Box::pin(new_followers(self, input, plan)).await? {
+        for row in Box::pin(new_secret_consumers(self, input, plan)).await? {
             if reached.iter().all(|dependent| dependent.row.id != row.id) {
                 reached.push(Dependent { row, is_deleted: false });
             }
         }
         let known = relabelled(plan, &input.rows, &reached);
-        self.add_dependents(clearance, input, &reached, known, on_failure).await?;
+        self.add_dependents(caller, input, &reached, known, on_failure).await?;
         Ok(!reached.is_empty())
     }
 
     /// Adds rows to `input` as they were last applied.
     pub(crate) async fn add_following(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         rows: Vec<Row>,
         on_failure: OnFailure,
     ) -> Result<(), ControlError> {
         let dependents: Vec<Dependent> =
             rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
-        self.add_dependents(clearance, input, &dependents, Rows::new(), on_failure).await
+        self.add_dependents(caller, input, &dependents, Rows::new(), on_failure).await
     }
 
     /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
     /// that belongs to a formation (a deployed template), or that has no object to rebuild it from.
     async fn add_dependents<'r>(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         reached: &'r [Dependent],
         mut known: Rows<'r>,
@@ -130,7 +130,7 @@ impl FormaPlanner {
         let mut found = Diagnostics::default();
         for Dependent { row, is_deleted } in reached {
             let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
-                found.push(if clearance.sees_row(row).await? {
+                found.push(if caller.sees_row(row).await? {
                     formation_dependent_error(row)
                 } else {
                     hidden_error()
@@ -150,7 +150,7 @@ impl FormaPlanner {
                 continue;
             }
             let Some(mut resource) = resource else {
-                found.push(if clearance.sees_row(row).await? {
+                found.push(if caller.sees_row(row).await? {
                     unknown_outcome_error(row)
                 } else {
                     hidden_error()
@@ -237,7 +237,7 @@ impl FormaPlanner {
     /// so has no cascade.
     pub(super) async fn unrepaired_dependents(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         rows: &[Row],
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -261,7 +261,7 @@ impl FormaPlanner {
                     continue;
                 }
                 let Some(row) = self.services.reader.row(&referrer).await? else { continue };
-                let dependent = if clearance.sees_row(&row).await? {
+                let dependent = if caller.sees_row(&row).await? {
                     let name = name_of_stack(&self.services, &row.stack).await?;
                     format!("`{name}/{}`", row.label)
                 } else {
@@ -283,7 +283,7 @@ impl FormaPlanner {
     /// The blocking resources, at the source location of each changed configuration key.
     pub(crate) async fn check_replacements_portable(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         replacements: &TargetReplacements,
         plan: &Plan,
@@ -310,7 +310,7 @@ impl FormaPlanner {
                     self.pipeline.locator.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = name_of_stack(&self.services, &row.stack).await?;
-                    blockers.push(if clearance.sees_row(&row).await? {
+                    blockers.push(if caller.sees_row(&row).await? {
                         format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
                     } else {
                         format!("{HIDDEN_RESOURCE} {why}")

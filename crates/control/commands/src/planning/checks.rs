@@ -52,7 +52,7 @@ impl FrontEndChecks for CommandChecks<'_> {
         let plan = context.plan;
         // Only the project and the environment count for a stack outside a merged forma, so any file of that project will do.
         let part = self.options.forma.parts.iter().min_by_key(|part| part.owner.is_some());
-        let origin = Origin::of(context.options).of_part(part);
+        let origin = Origin::from_options(context.options).of_part(part);
         let reached =
             stacks_labelled(&self.planner.services, &plan.project, &self.reached_stacks(context)).await?;
         let changed = stacks_labelled(&self.planner.services, &plan.project, &changed_stacks(plan)).await?;
@@ -63,7 +63,7 @@ impl FrontEndChecks for CommandChecks<'_> {
             origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
             Ok(warnings)
         });
-        let shared = shared_targets(&self.planner.services, context.clearance, &origin, plan).await?;
+        let shared = shared_targets(&self.planner.services, context.caller, &origin, plan).await?;
         // A patch replaces only the objects that it names.
         let reconciled = (self.options.mode == Some(Mode::Reconcile)).then_some(&*self.options.forma);
         let of_deletes = match of_stacks {

@@ -1,7 +1,7 @@
 //! The work that is the same in the phases of formae, templates and destroys.
 
 use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
@@ -45,11 +45,11 @@ pub(crate) fn request_from_rows<'a>(
 /// Authorises the declarations, and checks the versions of their providers. It must precede the first read of an object.
 pub(crate) async fn admit_declarations(
     pipeline: &Pipeline,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     desired: &Desired,
     rows: &[Row],
 ) -> Result<(), ControlError> {
-    clearance.authorise_declared(desired, rows).await?;
+    caller.authorise_declared(desired, rows).await?;
     pipeline.versions.check_declared(desired).await
 }
 

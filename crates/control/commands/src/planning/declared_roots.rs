@@ -5,7 +5,7 @@ use super::stored_variables::StoredVariables;
 use crate::records::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ impl FormaPlanner {
     /// `FORBIDDEN` if the caller may not run that code.
     pub async fn declare_roots(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         forma: &Forma,
         rows: &[&Row],
@@ -26,7 +26,7 @@ impl FormaPlanner {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut resources = forma.resources.iter();
         if !resources.any(|resource| {
-            is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root()
+            is_module_call(&resource.type_name) && CallView::new(&resource.properties).is_root()
         }) {
             return Ok(Vec::new());
         }
@@ -37,15 +37,15 @@ impl FormaPlanner {
             catalog: &*self.services.catalog,
         };
         let desired = desired(forma, &request);
-        let warnings = Box::pin(StoredVariables::of(&self.pipeline).check_omitted(
-            clearance,
+        let warnings = Box::pin(StoredVariables::from_pipeline(&self.pipeline).check_omitted(
+            caller,
             forma,
             &desired,
             rows,
             |_| true,
         ))
         .await?;
-        self.pipeline.consultant.declare_roots(clearance, &desired, rows, known).await?;
+        self.pipeline.provider_planner.declare_roots(caller, &desired, rows, known).await?;
         Ok(warnings)
     }
 
@@ -53,7 +53,7 @@ impl FormaPlanner {
     /// warning, unless the destroy `is_saved`: its planner and its applier would then run different code.
     pub(crate) async fn destroy_roots_as_declared(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         forma: &Forma,
         all: &[(String, Vec<Row>)],
@@ -62,7 +62,7 @@ impl FormaPlanner {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let stored: Vec<&Row> = all.iter().flat_map(|(_, rows)| rows).collect();
         let going: Vec<&Row> = stored.iter().copied().filter(|row| to_delete.contains(&row.id)).collect();
-        match self.declare_roots(clearance, project, forma, &going, &stored).await {
+        match self.declare_roots(caller, project, forma, &going, &stored).await {
             Err(mut error) if error.code == ErrorCode::Forbidden && is_saved => {
                 error
                     .message
@@ -91,7 +91,7 @@ pub(crate) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagn
     };
     let mut warnings = Vec::new();
     for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-        if let Some(name) = CallView::of(&root.properties).ephemeral_inputs().first()
+        if let Some(name) = CallView::new(&root.properties).ephemeral_inputs().first()
             && has_policies(&root.stack)
         {
             let message = format!(

@@ -15,7 +15,7 @@ use crate::records::misspelt_stacks::StackLabels;
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, OnFailure, Plan, ResourceDesired, Step, is_target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::Consulted;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::OverwriteConsent;
@@ -55,25 +55,25 @@ impl FormaPlanner {
     /// `VALIDATION_FAILED`; `PLAN_OUTDATED` if a row changes from which a declaration was rebuilt.
     pub fn plan_desired<'s>(
         &'s self,
-        clearance: &'s Clearance,
+        caller: &'s AuthorisedCaller,
         input: FormaPlanInput,
         options: PlanOptions,
     ) -> BoxFuture<'s, Result<PlannedState, ControlError>> {
         Box::pin(async move {
-            let mut open = self.begin_plan(clearance, input, options).await?;
+            let mut open = self.begin_plan(caller, input, options).await?;
             let first = if open.options.is_unattended {
-                Box::pin(self.plan_unattended(clearance, &mut open.input)).await?
+                Box::pin(self.plan_unattended(caller, &mut open.input)).await?
             } else {
-                self.consulted_plan(clearance, &mut open.input).await?
+                self.consulted_plan(caller, &mut open.input).await?
             };
-            self.finish_plan(clearance, open, first).await
+            self.finish_plan(caller, open, first).await
         })
     }
 
     /// Gives a loaded input the safeguards, the parts of secrets and the drift that its options keep.
     pub(crate) async fn begin_plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         mut input: FormaPlanInput,
         mut options: PlanOptions,
     ) -> Result<OpenPlan, ControlError> {
@@ -89,7 +89,7 @@ impl FormaPlanner {
             input.sources.add(used);
         }
         let kept = match options.keeps_drift_except.take() {
-            Some(forced) => Box::pin(self.keep_drift(clearance, &options.forma, forced, &mut input)).await?,
+            Some(forced) => Box::pin(self.keep_drift(caller, &options.forma, forced, &mut input)).await?,
             None => Vec::new(),
         };
         Ok(OpenPlan { input, options, kept, stage })
@@ -98,17 +98,17 @@ impl FormaPlanner {
     /// Adds the dependents to the first plan of an input, and has plugins validate the declarations that it sends.
     pub(crate) async fn finish_plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         open: OpenPlan,
         mut output: PlanOutput,
     ) -> Result<PlannedState, ControlError> {
         let OpenPlan { mut input, options, kept, stage: _stage } = open;
         if options.dependents != Dependents::Stay {
-            output = self.with_cascade(clearance, &mut input, output, options.on_failure).await?;
+            output = self.with_cascade(caller, &mut input, output, options.on_failure).await?;
         }
         report_kept_drift(&input.skips, kept, &mut output)?;
         if options.validates {
-            self.check_accepted(clearance, &input.desired, &output.plan).await?;
+            self.check_accepted(caller, &input.desired, &output.plan).await?;
         }
         let consent = forced::consent(&options, &output.plan)?;
         Ok(PlannedState { input, output, consent, options })
@@ -120,7 +120,7 @@ impl FormaPlanner {
     /// `SECRET_NOT_DECRYPTABLE`; the store fails.
     pub async fn prepare<'a>(
         &'a self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         planned: PlannedState,
         warnings: Vec<Diagnostic>,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
@@ -136,26 +136,26 @@ impl FormaPlanner {
             LocalFiles::new(self, &output.plan, &input.rows).record(&mut output.plan).await;
         }
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;
-        prepared.unasked = std::mem::take(&mut input.consultation.unasked);
-        prepared.asked = std::mem::take(&mut input.consultation.asked);
+        prepared.unasked = std::mem::take(&mut input.provider_plan_cache.unasked);
+        prepared.asked = std::mem::take(&mut input.provider_plan_cache.asked);
         if options.stops_for_drift {
             let observer = &self.pipeline.observer;
             prepared.remains = observer
-                .remains(clearance, &input.desired, &input.relocations, &prepared.rows, &input.observed)
+                .remains(caller, &input.desired, &input.relocations, &prepared.rows, &input.observed)
                 .await?;
         }
         if options.reports_reads {
-            self.pipeline.preparer.report_unread(&mut input.consultation, &mut prepared).await?;
+            self.pipeline.preparer.report_unread(&mut input.provider_plan_cache, &mut prepared).await?;
         }
         if options.may_be_approved {
-            self.pipeline.consultant.keep_reads(clearance, prepared.hash, input.consultation);
+            self.pipeline.provider_planner.keep_reads(caller, prepared.hash, input.provider_plan_cache);
         }
         prepared.scope = match options.dependents {
             Dependents::Stay | Dependents::Follow => None,
             Dependents::NeedFlag => Some(input.scope),
             Dependents::NeedFlagUnlessBound => {
-                input.scope.followers = input.rotations.followers;
-                input.scope.secret_holders = input.rotations.holders;
+                input.scope.secret_consumers = input.rotations.secret_consumers;
+                input.scope.secret_only_stores = input.rotations.secret_only_stores;
                 Some(input.scope)
             }
         };
@@ -170,20 +170,20 @@ impl FormaPlanner {
     /// Plans again until the plan includes every cascaded update and deletion, and checks its generated values.
     async fn with_cascade(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         mut output: PlanOutput,
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
         input.skips.check_unaffected(&output.plan).map_err(ControlError::validation)?;
-        while self.extend(clearance, input, &output.plan, on_failure).await? {
-            self.load(clearance, input).await?;
-            output = self.consulted_plan(clearance, input).await?;
+        while self.extend(caller, input, &output.plan, on_failure).await? {
+            self.load(caller, input).await?;
+            output = self.consulted_plan(caller, input).await?;
             input.skips.check_unaffected(&output.plan).map_err(ControlError::validation)?;
         }
-        let unrepaired = self.unrepaired_dependents(clearance, &input.rows, &output.plan).await?;
+        let unrepaired = self.unrepaired_dependents(caller, &input.rows, &output.plan).await?;
         output.warnings.extend(unrepaired);
-        Box::pin(generators::check_readers_follow(self, clearance, input, &output.plan)).await?;
+        Box::pin(generators::check_readers_follow(self, caller, input, &output.plan)).await?;
         generators::check(input, &mut output, &self.services.catalog)?;
         Ok(output)
     }
@@ -191,25 +191,25 @@ impl FormaPlanner {
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
     pub(crate) async fn consulted_plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         Box::pin(self.prepare_generated(input)).await?;
-        let error = match self.read_and_plan(clearance, input, &mut |_| Ok(())).await? {
+        let error = match self.read_and_plan(caller, input, &mut |_| Ok(())).await? {
             Ok(mut planning) => {
                 planning.secrets.append(&mut input.rotations.texts);
                 return Ok(planning);
             }
             Err(found) => safeguards::unplannable(&found),
         };
-        Err(self.with_stack_hints(clearance, input, error).await)
+        Err(self.with_stack_hints(caller, input, error).await)
     }
 
     /// Consults providers, and plans again for as long as planning needs objects whose reads were deferred. `after_reads`
     /// may adapt the declarations to those. The inner result is the planner's, which each front end words in its own terms.
     pub(crate) async fn read_and_plan(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         after_reads: &mut AfterReads<'_>,
     ) -> Result<Result<PlanOutput, Diagnostics>, ControlError> {
@@ -218,14 +218,17 @@ impl FormaPlanner {
             return Ok(plan(&input.request(self)));
         }
         loop {
-            let mut consultation = std::mem::take(&mut input.consultation);
-            let consulted =
-                self.pipeline.consultant.consult(clearance, &input.request(self), &mut consultation).await;
-            input.consultation = consultation;
+            let mut provider_plan_cache = std::mem::take(&mut input.provider_plan_cache);
+            let consulted = self
+                .pipeline
+                .provider_planner
+                .consult(caller, &input.request(self), &mut provider_plan_cache)
+                .await;
+            input.provider_plan_cache = provider_plan_cache;
             match consulted? {
                 Consulted::Done(planned) => return Ok(*planned),
                 Consulted::NeedsReads(wanted) => {
-                    Box::pin(self.read_deferred(clearance, input, &wanted)).await?;
+                    Box::pin(self.read_deferred(caller, input, &wanted)).await?;
                     after_reads(input)?;
                 }
             }
@@ -258,7 +261,8 @@ impl FormaPlanner {
             stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
         });
         let asked: Vec<&ResourceDesired> = asked.collect();
-        let found = self.pipeline.consultant.ask_handlers_of(principal, desired, asked.into_iter()).await?;
+        let found =
+            self.pipeline.provider_planner.ask_handlers_of(principal, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

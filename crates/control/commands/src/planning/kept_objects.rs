@@ -13,7 +13,7 @@ use formwork_core_model::{
     ResourceDesired, Segment, Step, same,
 };
 use formwork_deploy::assess::overwrite::overwrites_in_group;
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::DriftChange;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::shared::steps::key_of;
@@ -25,7 +25,7 @@ impl FormaPlanner {
     /// Excludes the drifted objects that no edit changes, and returns a warning for each object that the plan then lacks.
     pub(super) async fn keep_objects(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         input: &mut FormaPlanInput,
     ) -> Vec<Diagnostic> {
@@ -35,7 +35,7 @@ impl FormaPlanner {
             return warnings;
         }
         // The command's own plan reports an error.
-        let Ok(whole) = self.consulted_plan(clearance, input).await else { return warnings };
+        let Ok(whole) = self.consulted_plan(caller, input).await else { return warnings };
         let consent =
             by_names(&forma.resources, &whole.plan, &forma.selection.force, &[]).unwrap_or_default();
         for step in &whole.plan.steps {
@@ -43,8 +43,7 @@ impl FormaPlanner {
                 && is_module_call(&step.type_name)
                 && !consent.forced.contains(&key_of(step))
             {
-                warnings
-                    .extend(self.keep_in_call(clearance, step, &consent, input).await.unwrap_or_default());
+                warnings.extend(self.keep_in_call(caller, step, &consent, input).await.unwrap_or_default());
             }
         }
         warnings
@@ -53,7 +52,7 @@ impl FormaPlanner {
     /// Does that for the call of one step; `None` if it keeps nothing.
     async fn keep_in_call(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         step: &Step,
         consent: &OverwriteConsent,
         input: &mut FormaPlanInput,
@@ -64,7 +63,7 @@ impl FormaPlanner {
         let sent = row.current.as_ref()?.sent.comparable();
         let has_edit = step.after.as_ref().and_then(Planned::comparable).is_none_or(|now| !same(&now, &sent));
         // A partial apply stores the edits that it leaves out.
-        let may_lack_edit = has_edit || CallView::of(&row.current.as_ref()?.echo).is_partly_applied();
+        let may_lack_edit = has_edit || CallView::new(&row.current.as_ref()?.echo).is_partly_applied();
         let drift = overwrites_in_group(&self.services, step, &row, &seen);
         let unforced = drift.iter().filter(|change| !consent.forces_object(&key_of(step), &change.path));
         let drifted: BTreeSet<&str> =
@@ -86,10 +85,10 @@ impl FormaPlanner {
         let (path, requested) = (call.path.clone(), call.handling.requested.clone());
         Arc::make_mut(call.handling.requested.get_or_insert_default()).exclude.extend(kept.iter().cloned());
         // A root's step must be compared with what its own run reads.
-        if input.consultation.postpone(&row) {
+        if input.provider_plan_cache.postpone(&row) {
             input.observed.remove(&row.id);
         }
-        let rest = self.consulted_plan(clearance, input).await.ok();
+        let rest = self.consulted_plan(caller, input).await.ok();
         let mut outputs = changed_outputs(step);
         for other in
             rest.iter().flat_map(|rest| &rest.plan.steps).filter(|other| key_of(other) == key_of(step))
@@ -100,7 +99,7 @@ impl FormaPlanner {
         let left_out: Option<Vec<&ObjectChange<'_>>> =
             rest.map(|rest| objects.iter().filter(|object| !rest.contains(object.address)).collect());
         let Some(left_out) = left_out.filter(|all| !all.iter().copied().any(is_edited)) else {
-            input.consultation.take_deferred(&[row.id.clone()].into(), &[]);
+            input.provider_plan_cache.take_deferred(&[row.id.clone()].into(), &[]);
             input.observed.insert(row.id, seen);
             declaration(&mut input.desired, step)?.handling.requested = requested;
             return None;

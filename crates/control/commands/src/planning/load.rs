@@ -7,7 +7,7 @@ use crate::records::stacks::stack_labels;
 use formwork_core_model::{
     DeletionPolicy, Desired, Label, Mode, Ownership, ProjectId, Row, RowId, StackId, is_target_stack,
 };
-use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::observe::relocation::RelocationReads;
 use formwork_engine::progress;
 use formwork_engine::progress::Phase;
@@ -23,16 +23,16 @@ impl FormaPlanner {
     /// change, unless it was already read or its read is deferred.
     pub fn load<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         input: &'a mut FormaPlanInput,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             (input.rows, input.known) = self.stored_rows(input).await?;
-            clearance.authorise_declared(&input.desired, &input.rows).await?;
-            clearance.audit_secrets().await?;
-            input.relocations.may_connect &= clearance.may_connect();
-            input.consultation.opinions.restricted = !clearance.may_connect();
-            self.relocate(clearance, input).await?;
+            caller.authorise_declared(&input.desired, &input.rows).await?;
+            caller.audit_secrets().await?;
+            input.relocations.may_connect &= caller.may_connect();
+            input.provider_plan_cache.opinions.restricted = !caller.may_connect();
+            self.relocate(caller, input).await?;
             let desired = &input.desired;
             let rows = &input.rows;
             let moved: BTreeSet<&RowId> =
@@ -60,34 +60,37 @@ impl FormaPlanner {
                     && !input.skips.rows.contains_key(&row.id)
             };
             let wanted: BTreeSet<RowId> = rows.iter().filter(to_see).map(|row| row.id.clone()).collect();
-            self.read_or_defer(clearance, input, &wanted).await
+            self.read_or_defer(caller, input, &wanted).await
         })
     }
 
     /// Finds the rows that move to another stack, label or target, and the targets that only change their address.
     pub(crate) async fn relocate(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        let FormaPlanInput { desired, rows, known, observed, relocations, consultation, .. } = input;
-        let reads = RelocationReads { observed, fresh: &consultation.fresh };
-        self.pipeline.observer.relocate(clearance, desired, rows, known, relocations, reads).await
+        let FormaPlanInput { desired, rows, known, observed, relocations, provider_plan_cache, .. } = input;
+        let reads = RelocationReads { observed, fresh: &provider_plan_cache.fresh };
+        self.pipeline.observer.relocate(caller, desired, rows, known, relocations, reads).await
     }
 
     /// Reads the objects of some rows, apart from those that were read already or whose reads `--refresh` defers.
     pub(crate) async fn read_or_defer(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         wanted: &BTreeSet<RowId>,
     ) -> Result<(), ControlError> {
-        let FormaPlanInput { rows, observed, relocations, consultation, .. } = &mut *input;
+        let FormaPlanInput { rows, observed, relocations, provider_plan_cache, .. } = &mut *input;
         let unread =
             rows.iter().filter(|row| wanted.contains(&row.id) && !observed.contains_key(&row.id)).collect();
-        let to_read =
-            self.pipeline.consultant.defer_reads(unread, rows, &relocations.places, consultation).await?;
-        self.read(clearance, input, to_read).await
+        let to_read = self
+            .pipeline
+            .provider_planner
+            .defer_reads(unread, rows, &relocations.places, provider_plan_cache)
+            .await?;
+        self.read(caller, input, to_read).await
     }
 
     /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
@@ -125,27 +128,27 @@ impl FormaPlanner {
     /// Reads the objects of some rows, if their reads were deferred.
     pub(crate) async fn read_deferred(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         wanted: &BTreeSet<RowId>,
     ) -> Result<(), ControlError> {
-        let to_read = input.consultation.take_deferred(wanted, &input.rows);
-        self.read(clearance, input, to_read).await
+        let to_read = input.provider_plan_cache.take_deferred(wanted, &input.rows);
+        self.read(caller, input, to_read).await
     }
 
     /// Reads objects, each at the address that its target is declared with.
     async fn read(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         to_read: Vec<Row>,
     ) -> Result<(), ControlError> {
-        let FormaPlanInput { desired, rows, observed, relocations, consultation, .. } = input;
-        let fresh = &consultation.fresh;
+        let FormaPlanInput { desired, rows, observed, relocations, provider_plan_cache, .. } = input;
+        let fresh = &provider_plan_cache.fresh;
         let seen = self
             .pipeline
             .observer
-            .observe_as_declared(clearance, desired, relocations, to_read, rows, fresh)
+            .observe_as_declared(caller, desired, relocations, to_read, rows, fresh)
             .await?;
         observed.extend(seen);
         Ok(())
@@ -192,12 +195,12 @@ impl FormaPlanner {
         project: &'a ProjectId,
         purpose: Purpose,
         forma: &'a Forma,
-    ) -> BoxFuture<'a, Result<Clearance, ControlError>> {
+    ) -> BoxFuture<'a, Result<AuthorisedCaller, ControlError>> {
         Box::pin(async move {
             let mut stacks = stack_labels(forma);
             stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
             let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
-            let clearance = self
+            let caller = self
                 .pipeline
                 .authoriser
                 .authorise(principal, project, purpose, Effects::on_stacks(stacks))
@@ -205,9 +208,9 @@ impl FormaPlanner {
             self.pipeline.versions.adopt_to_apply(ids).await?;
             let outputs: Vec<_> =
                 forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
-            clearance.authorise_outputs(&outputs).await?;
-            super::lookups::checks::cover(&clearance, forma).await?;
-            Ok(clearance)
+            caller.authorise_outputs(&outputs).await?;
+            super::lookups::checks::cover(&caller, forma).await?;
+            Ok(caller)
         })
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct ValueSources<'p> {
 }
 
 impl<'p> ValueSources<'p> {
-    pub(crate) fn of(plan: &'p Plan) -> Self {
+    pub(crate) fn from_plan(plan: &'p Plan) -> Self {
         let mut sources = Self { by_row: BTreeMap::new(), targets: BTreeMap::new() };
         let may_change = |step: &&Step| step.action != Action::NoOp || plan.is_data_source(&step.type_name);
         for step in plan.steps.iter().filter(may_change) {

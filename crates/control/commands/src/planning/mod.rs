@@ -43,7 +43,7 @@ use formwork_core_model::{
     target_stack,
 };
 use formwork_deploy::authorise::each_ref;
-use formwork_deploy::consult::Consultation;
+use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::consent::RequestScope;
@@ -66,7 +66,7 @@ pub struct FormaPlanInput {
     pub imports: Imports,
     pub cascade: Cascade,
     pub relocations: Relocations,
-    pub consultation: Consultation,
+    pub provider_plan_cache: ProviderPlanCache,
     pub skips: Skips,
     pub rotations: Rotations,
     /// The stacks and targets that the request names.
@@ -93,7 +93,7 @@ impl FormaPlanInput {
             imports: Imports::new(),
             cascade: Cascade::default(),
             relocations: Relocations::default(),
-            consultation: Consultation::default(),
+            provider_plan_cache: ProviderPlanCache::default(),
             skips: Skips::default(),
             rotations: Rotations::default(),
             scope: RequestScope::default(),

@@ -105,7 +105,7 @@ pub(crate) fn variables(
     if forma
         .resources
         .iter()
-        .any(|resource| !CallView::of(&resource.properties).ephemeral_inputs().is_empty())
+        .any(|resource| !CallView::new(&resource.properties).ephemeral_inputs().is_empty())
     {
         settings.push(Expr::Leaf(ExprLeaf::Secret(Secret::new("(ephemeral)".into()))));
     }

@@ -3,7 +3,7 @@
 use super::only::OnlySelection;
 use crate::records::address::{Address, is_named, split};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
-use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
+use formwork_core_model::{Action, Desired, Plan, PlanAttachments, Step, TypeAbilities};
 use formwork_deploy::shared::request::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource};
 use formwork_rules::ObjectAddress;
@@ -54,7 +54,7 @@ pub(crate) fn requested(
             all.entry(at).or_default().import.insert(address.to_string(), id.to_string());
         }
     }
-    for (at, addresses) in OnlySelection::of(forma)?.objects {
+    for (at, addresses) in OnlySelection::from_forma(forma)?.objects {
         let requested = all.entry(at).or_default();
         requested.only = addresses;
         requested.destroy = forma.selection.destroy;
@@ -84,7 +84,7 @@ pub(crate) fn apply(forma: &Forma, decisions: &Decisions, desired: &mut Desired)
 pub(crate) fn hand_over(
     desired: &Desired,
     plan: &mut Plan,
-    handover: &mut Handover,
+    attachments: &mut PlanAttachments,
 ) -> Result<(), ControlError> {
     for stack in &desired.stacks {
         for resource in &stack.resources {
@@ -123,7 +123,7 @@ pub(crate) fn hand_over(
                     .import
                     .retain(|text, _| ObjectAddress::parse(text).is_some_and(|own| adopted.contains(&own)));
                 if shown != Requested::default() {
-                    handover.requested.insert(step.id, shown);
+                    attachments.requested.insert(step.id, shown);
                 }
             }
         }

@@ -20,7 +20,7 @@ pub(crate) struct OnlySelection {
 impl OnlySelection {
     /// # Errors
     /// `VALIDATION_FAILED` for a name that matches nothing, or is ambiguous.
-    pub(crate) fn of(forma: &Forma) -> Result<Self, ControlError> {
+    pub(crate) fn from_forma(forma: &Forma) -> Result<Self, ControlError> {
         let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
         let mut selection = Self::default();
         for name in &forma.selection.only {

@@ -24,7 +24,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    pub(crate) fn of(row: &Row) -> Self {
+    pub(crate) fn from_row(row: &Row) -> Self {
         Self { stack: row.stack.clone(), label: row.label.clone() }
     }
 }
@@ -78,8 +78,8 @@ impl RowView {
             unmask(&mut base.label);
             if base.row.is_none() {
                 let address = Address { stack: base.stack.clone(), label: base.label.clone() };
-                let namesakes = self.masked.iter().filter(|(_, other)| **other == address);
-                base.beside.extend(namesakes.map(|(id, _)| id.clone()));
+                let name_conflicts = self.masked.iter().filter(|(_, other)| **other == address);
+                base.beside.extend(name_conflicts.map(|(id, _)| id.clone()));
             }
         }
     }

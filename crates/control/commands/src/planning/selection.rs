@@ -74,7 +74,7 @@ pub(crate) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
     if forma.selection.only.is_empty() {
         return Ok(None);
     }
-    let OnlySelection { whole: named_whole, objects } = OnlySelection::of(forma)?;
+    let OnlySelection { whole: named_whole, objects } = OnlySelection::from_forma(forma)?;
     let mut whole = &named_whole | &replaced(forma)?;
     let mut resources = whole.clone();
     resources.extend(object_requests::requested(forma, decisions)?.into_keys());

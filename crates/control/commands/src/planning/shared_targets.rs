@@ -9,7 +9,7 @@ use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step, is_target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::UseFilter;
@@ -17,7 +17,7 @@ use formwork_store_core::UseFilter;
 /// A finding for each target that a plan changes although another environment has resources there.
 pub(crate) async fn shared_targets(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     origin: &Origin,
     plan: &Plan,
 ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -32,7 +32,7 @@ pub(crate) async fn shared_targets(
     let mut stacks = records.collect::<Result<Vec<_>, _>>()?;
     stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
     // A message names a stack that the caller may see, if there is one.
-    stacks.sort_by_cached_key(|stack| (!clearance.sees_stack(&stack.doc.label), stack.doc.label.clone()));
+    stacks.sort_by_cached_key(|stack| (!caller.sees_stack(&stack.doc.label), stack.doc.label.clone()));
     let has_object = |row: &Row| services.catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
     let mut found = Vec::new();
     for stack in &stacks {
@@ -42,7 +42,7 @@ pub(crate) async fn shared_targets(
             let is_there = |row: &&Row| row.is_at(step.label.as_str());
             let is_used = rows.iter().filter(is_there).any(has_object);
             if is_used {
-                found.push(finding(clearance, origin, step, stack));
+                found.push(finding(caller, origin, step, stack));
             }
             !is_used
         });
@@ -77,10 +77,10 @@ fn affects_users(step: &Step) -> bool {
 }
 
 /// Reports that a step changes a target which `stack` uses: a warning with `--take-over`, otherwise an error.
-fn finding(clearance: &Clearance, origin: &Origin, step: &Step, stack: &StackRecord) -> Diagnostic {
+fn finding(caller: &AuthorisedCaller, origin: &Origin, step: &Step, stack: &StackRecord) -> Diagnostic {
     let target = &step.label;
     let user = match &stack.doc.source_environment {
-        Some(environment) if clearance.sees_stack(&stack.doc.label) => {
+        Some(environment) if caller.sees_stack(&stack.doc.label) => {
             format!("the stack `{}` of the environment `{environment}`", stack.doc.label)
         }
         _ => "a stack that you may not list".to_owned(),

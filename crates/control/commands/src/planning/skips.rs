@@ -11,7 +11,7 @@ use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Observation, Path, ResourceDesired, Row, RowId, Stored, is_target_stack,
 };
 use formwork_deploy::assess::overwrite::lost::awaiting_repair;
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::read_marks::is_unwritten;
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_engine::Share;
@@ -82,19 +82,22 @@ impl FormaPlanner {
     /// Plans for a policy: without the resources that lack a secret, and then without those whose update may lose data.
     pub(super) async fn plan_unattended(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
-        let output = match self.consulted_plan(clearance, input).await {
-            Err(error) if skip_lost_secrets(input, &error) => self.consulted_plan(clearance, input).await,
+        let output = match self.consulted_plan(caller, input).await {
+            Err(error) if skip_lost_secrets(input, &error) => self.consulted_plan(caller, input).await,
             planned => planned,
         }?;
-        let lossy =
-            self.pipeline.consultant.lossy_updates(clearance, &output, &input.rows, &input.observed).await?;
+        let lossy = self
+            .pipeline
+            .provider_planner
+            .lossy_updates(caller, &output, &input.rows, &input.observed)
+            .await?;
         let is_lossy = leave_to_user(input, "whose update may lose data", |resource| {
             lossy.get(resource.handling.follows.as_ref()?)
         });
-        if is_lossy { self.consulted_plan(clearance, input).await } else { Ok(output) }
+        if is_lossy { self.consulted_plan(caller, input).await } else { Ok(output) }
     }
 
     /// Skips the drifted rows that need no change otherwise. `forced` has the paths of the declarations that `--force` names.
@@ -103,17 +106,17 @@ impl FormaPlanner {
     /// can [leave out](super::kept_objects) its drifted objects. Returns the warnings about such objects.
     pub(super) async fn keep_drift(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         forced: BTreeSet<Path>,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut examined = BTreeSet::new();
-        self.skip_new_drift(clearance, input, &forced, &mut examined).await?;
-        while input.skips.kept_drift().next().is_some() || input.consultation.may_read_more() {
-            let planned = self.consulted_plan(clearance, input).await;
+        self.skip_new_drift(caller, input, &forced, &mut examined).await?;
+        while input.skips.kept_drift().next().is_some() || input.provider_plan_cache.may_read_more() {
+            let planned = self.consulted_plan(caller, input).await;
             // With `--refresh changed`, planning reads further objects.
-            if self.skip_new_drift(clearance, input, &forced, &mut examined).await? {
+            if self.skip_new_drift(caller, input, &forced, &mut examined).await? {
                 continue;
             }
             let needed = match planned {
@@ -129,13 +132,13 @@ impl FormaPlanner {
                 }
             }
         }
-        Ok(Box::pin(self.keep_objects(clearance, forma, input)).await)
+        Ok(Box::pin(self.keep_objects(caller, forma, input)).await)
     }
 
     /// Skips the drifted rows among the observed ones that are not `examined` yet. Returns whether there were any.
     async fn skip_new_drift(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         forced: &BTreeSet<Path>,
         examined: &mut BTreeSet<RowId>,
@@ -148,7 +151,7 @@ impl FormaPlanner {
                 let Some(row) = at.map(|at| &input.rows[at]) else { continue };
                 // A root can have changes without an edit, which only its plan shows.
                 let is_root =
-                    is_module_call(&resource.type_name) && CallView::of(&resource.properties).is_root();
+                    is_module_call(&resource.type_name) && CallView::new(&resource.properties).is_root();
                 // The differences after an unfinished call may be Formwork's own, and an import needs the read.
                 let may_keep = !forced.contains(&resource.path)
                     && !is_root
@@ -167,10 +170,10 @@ impl FormaPlanner {
         let observer = &self.pipeline.observer;
         let project = &input.desired.project;
         let found = observer
-            .drift_of_rows(clearance, project, &rows, &input.rows, &input.observed, Share::Whole)
+            .drift_of_rows(caller, project, &rows, &input.rows, &input.observed, Share::Whole)
             .await?;
         let remains = observer
-            .remains(clearance, &input.desired, &input.relocations, &input.rows, &input.observed)
+            .remains(caller, &input.desired, &input.relocations, &input.rows, &input.observed)
             .await?;
         let mut has_any = false;
         let differences = found.values().collect();

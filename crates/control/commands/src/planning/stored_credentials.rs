@@ -6,7 +6,7 @@
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Catalog as _, Expr, ExprLeaf, Json, Path, ProjectId, Row, Stored, StoredLeaf};
 use formwork_deploy::approval::Requirements;
-use formwork_deploy::authorise::{Clearance, Effect};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect};
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_services::error::ControlError;
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 /// stored ones.
 pub(crate) async fn with_stored_credentials(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     forma: &Forma,
     targets: &[Row],
@@ -26,9 +26,9 @@ pub(crate) async fn with_stored_credentials(
     for (index, target) in forma.targets.iter().enumerate() {
         let row = targets.iter().find(|row| row.label.as_str() == target.label.as_str());
         let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-        let stored = TargetView::of(&object.sent).config().unwrap_or_default();
+        let stored = TargetView::new(&object.sent).config().unwrap_or_default();
         let Some(config) = with_placeholders(&target.config, &stored) else { continue };
-        let view = TargetView::of(&object.sent);
+        let view = TargetView::new(&object.sent);
         let namespace = view.namespace().unwrap_or_default();
         let changed = changed_keys(&config, &stored, &services.key);
         let is_adjustment = |key: &String| {
@@ -48,8 +48,8 @@ pub(crate) async fn with_stored_credentials(
         if guarded.contains(target.label.as_str()) {
             target.config = config;
             // A setting such as a proxy could give the secrets away before anybody has approved it.
-            if is_changed && !clearance.would_allow(Effect::MoveSecrets(target.label.to_string())).await? {
-                clearance.forgo_connecting();
+            if is_changed && !caller.would_allow(Effect::MoveSecrets(target.label.to_string())).await? {
+                caller.forgo_connecting();
             }
         }
     }

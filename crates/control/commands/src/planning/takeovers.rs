@@ -120,7 +120,8 @@ pub(crate) fn unconfirmed_deletes(
             step.row.existing() == Some(&row.id)
                 && matches!(step.action, Action::Delete { replacing: false } | Action::Replace)
         };
-        let (Some(step), Some(takeover)) = (plan.steps.iter().find(deletes), Takeover::of(row, catalog))
+        let (Some(step), Some(takeover)) =
+            (plan.steps.iter().find(deletes), Takeover::from_row(row, catalog))
         else {
             continue;
         };

@@ -31,7 +31,7 @@ pub(crate) fn target_replacements(
     for target in &forma.targets {
         let row = rows.iter().find(|row| row.label.as_str() == target.label.as_str());
         let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-        let stored = TargetView::of(&object.sent);
+        let stored = TargetView::new(&object.sent);
         if let Some(before) = stored.namespace()
             && before != &*target.namespace
         {

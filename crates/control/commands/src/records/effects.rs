@@ -7,7 +7,7 @@ use super::stacks::settings::SettingChange;
 use super::stacks::{StackDoc, known_stack, name_of_stack, stacks_with};
 use formwork_access::actors::{EXPIRER, RECONCILER};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose, TargetOwner};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose, TargetOwner};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, PolicyView, is_forma_stack, stack_id};
 use formwork_identity::{IdentityError, Principal, Role};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Author {
     #[serde(flatten)]
-    pub(super) keeper: TargetOwner,
+    pub(super) owning_credential: TargetOwner,
     /// Whether there were stacks that they could not destroy. The policy then cascades only as far as they may.
     is_limited: bool,
 }
@@ -39,7 +39,7 @@ pub(crate) struct PolicyEdits {
 }
 
 impl PolicyEdits {
-    pub(crate) fn of(forma: &Forma, mode: Mode) -> Self {
+    pub(crate) fn from_forma(forma: &Forma, mode: Mode) -> Self {
         let named =
             forma.policies.iter().map(|policy| (policy.label.to_string(), Some(policy.config.clone())));
         let attached =
@@ -59,11 +59,11 @@ impl PolicyEdits {
 /// `FORBIDDEN`.
 pub(crate) async fn cover_policies(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     edits: PolicyEdits,
 ) -> Result<(), ControlError> {
-    if clearance.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
+    if caller.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
         return Ok(());
     }
     let stored = policies_in(services, project).await?;
@@ -99,7 +99,7 @@ pub(crate) async fn cover_policies(
             effects.add_stored(&label, &services.reader.rows(&id).await?);
         }
     }
-    clearance.authorise(effects).await
+    caller.authorise(effects).await
 }
 
 /// The labels of the stacks that refer to a stack's resources.
@@ -123,11 +123,14 @@ async fn dependent_stacks(services: &Services, stack: &StackId) -> Result<BTreeS
 /// `FORBIDDEN`.
 pub(crate) async fn sign_policies(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     records: &mut [ObjectWrite],
 ) -> Result<(), ControlError> {
-    let author = Author { keeper: TargetOwner::of(clearance), is_limited: !clearance.may_destroy_all() };
+    let author = Author {
+        owning_credential: TargetOwner::from_principal(caller),
+        is_limited: !caller.may_destroy_all(),
+    };
     let mut edits = PolicyEdits::default();
     for write in &mut *records {
         let (ObjectWrite::Insert(NewObject { id, doc, .. })
@@ -153,16 +156,16 @@ pub(crate) async fn sign_policies(
         }
     }
     if !(edits.named.is_empty() && edits.attached.is_empty()) {
-        note_guests(services, clearance, project, &edits, records).await?;
+        note_guests(services, caller, project, &edits, records).await?;
     }
-    cover_policies(services, clearance, project, edits).await
+    cover_policies(services, caller, project, edits).await
 }
 
 /// Updates record writes with the stacks that become [guests](super::stacks::guests) of named policies, and with the version
 /// of each changed policy that applies to its guests.
 async fn note_guests(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     edits: &PolicyEdits,
     records: &mut [ObjectWrite],
@@ -177,7 +180,7 @@ async fn note_guests(
         };
         if id.starts_with(POLICY_ID_PREFIX) {
             let policy = PolicyDoc::from_document(id, doc)?;
-            let for_guests = version_for_guests(clearance, &policy, &named, &stacks).await?;
+            let for_guests = version_for_guests(caller, &policy, &named, &stacks).await?;
             *doc = encode_over(&PolicyDoc { for_guests, ..policy }, doc);
             continue;
         }
@@ -195,7 +198,7 @@ async fn note_guests(
                 || before.is_some_and(|stack| stack.doc.shared_policies().any(|known| known == label)))
         });
         for label in labels {
-            let version = version_as_guest(services, clearance, &label, &named, &stacks).await?;
+            let version = version_as_guest(services, caller, &label, &named, &stacks).await?;
             stack.guest_of.extend(version.map(|version| (label, version)));
         }
         *doc = encode_over(&stack, doc);
@@ -206,14 +209,14 @@ async fn note_guests(
 /// Keeps the run of a stack's policy from reading other stacks, if a limited caller has set one of its policies.
 pub async fn confine_policy_run(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     stack: &str,
 ) -> Result<(), ControlError> {
-    if [EXPIRER, RECONCILER].contains(&clearance.actor.as_str())
+    if [EXPIRER, RECONCILER].contains(&caller.actor.as_str())
         && !limited_authors(services, project, stack, |_| true).await?.is_empty()
     {
-        clearance.confine();
+        caller.confine();
     }
     Ok(())
 }
@@ -252,8 +255,8 @@ pub(crate) async fn cover_expiry(
         return Ok(());
     }
     let cascades = |policy: &Json| PolicyView(policy).cascades();
-    for Author { keeper, .. } in limited_authors(services, project, stack, cascades).await? {
-        let actor = keeper.actor;
+    for Author { owning_credential, .. } in limited_authors(services, project, stack, cascades).await? {
+        let actor = owning_credential.actor;
         let author = match services.authenticator.resume(&actor, services.clock.now()).await {
             Err(IdentityError::InvalidToken) => {
                 // The author's credential is no longer valid, so check as a user without permissions.

@@ -12,7 +12,7 @@ use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, Label, Matching, OperationId, OperationRecord, Plan,
     ResourceDesired, Row, RowId, RowRef, StackDesired, StackId, TypeName, is_target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, Provenance, read_entry};
 use formwork_engine::Ending;
 use formwork_planner::{ObjectName, PlanRequest, ResourceKey, key_of_row, matched_rows, renames_object};
@@ -248,7 +248,10 @@ impl<'a> FormerRows<'a> {
     /// # Errors
     /// `VALIDATION_FAILED` for one without an alias whose label was that of a row which an interrupted operation has moved to
     /// a stack outside the request; store failures.
-    pub(crate) async fn by_former_labels(&self, clearance: &Clearance) -> Result<FoundAliases, ControlError> {
+    pub(crate) async fn by_former_labels(
+        &self,
+        caller: &AuthorisedCaller,
+    ) -> Result<FoundAliases, ControlError> {
         let mut rolled_back = HashMap::new();
         let mut moved = HashMap::new();
         for stack in self.request.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
@@ -256,7 +259,7 @@ impl<'a> FormerRows<'a> {
                 rolled_back.extend(self.rolled_back_labels(stack).await?);
             }
             if has_new_label(stack, self.request.rows) {
-                moved.extend(self.moved_away(clearance, stack).await?);
+                moved.extend(self.moved_away(caller, stack).await?);
             }
         }
         let mut aliases = FoundAliases::default();
@@ -381,14 +384,14 @@ impl<'a> FormerRows<'a> {
     /// their former addresses. A move that an apply has confirmed is not among them.
     async fn moved_away(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         from: &StackDesired,
     ) -> Result<HashMap<ResourceKey, (String, Label)>, ControlError> {
         let mut moved = HashMap::new();
         for operation in self.latest_operations(from, SEARCHED_FOR_MOVES).await? {
             for (to, name) in operation.stacks.iter().zip(&operation.names) {
                 let is_in_request = self.request.desired.stacks.iter().any(|stack| stack.id == *to);
-                if is_in_request || is_target_stack(to) || !clearance.sees_stack(name) {
+                if is_in_request || is_target_stack(to) || !caller.sees_stack(name) {
                     continue;
                 }
                 let Ok(Some(record)) = StackDoc::load(self.reader, to.as_str()).await else { continue };
@@ -485,7 +488,7 @@ fn is_matched_by_label(resource: &ResourceDesired, row: &Row) -> bool {
 /// Whether a row's object has got another name, or may get one by an open call.
 fn is_renamed(request: &PlanRequest<'_>, then: &Row, now: &Row) -> bool {
     let Some(rules) = request.catalog.get(&now.type_name) else { return false };
-    let name = |row: &Row| ObjectName::of(&*rules, row.current.as_ref()?);
+    let name = |row: &Row| ObjectName::from_object(&*rules, row.current.as_ref()?);
     now.intent.is_some() || name(then) != name(now)
 }
 

@@ -4,7 +4,7 @@ use super::stacks::dependents::looking_up;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{Json, ProjectId};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_forma_model::{Forma, Lookup};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -30,7 +30,7 @@ pub(crate) fn kept(forma: &Forma, stack: &str) -> Vec<Lookup> {
 /// The records of a lookup in the stacks on which the caller has an action.
 async fn records_of(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     asked: &Lookup,
     action: &str,
@@ -38,7 +38,7 @@ async fn records_of(
     let mut found = Vec::new();
     for stack in looking_up(&*services.reader, project, &asked.name).await? {
         let label = stack.doc.label;
-        if authorise::may(clearance, &stack_request(action, project, &label)) {
+        if authorise::may(caller, &stack_request(action, project, &label)) {
             let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
             found.extend(same.map(|lookup| (label.clone(), lookup)));
         }
@@ -49,21 +49,21 @@ async fn records_of(
 /// Whether a stack that the caller may plan was applied with this lookup.
 pub(crate) async fn was_applied(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     asked: &Lookup,
 ) -> Result<bool, ControlError> {
-    Ok(!records_of(services, clearance, project, asked, PLAN).await?.is_empty())
+    Ok(!records_of(services, caller, project, asked, PLAN).await?.is_empty())
 }
 
 /// The answers to a lookup that the stacks which the caller may destroy were last applied with.
 pub async fn recorded_answers(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     asked: &Lookup,
 ) -> Result<Vec<(String, Lookup)>, ControlError> {
-    let mut found = records_of(services, clearance, project, asked, DESTROY).await?;
+    let mut found = records_of(services, caller, project, asked, DESTROY).await?;
     found.retain(|(_, lookup)| lookup.values.is_object());
     Ok(found)
 }

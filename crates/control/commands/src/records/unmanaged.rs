@@ -80,7 +80,7 @@ pub(crate) async fn discovered_id(
 }
 
 impl UnmanagedDoc {
-    pub fn of(target: &Row, found: Discovered) -> Self {
+    pub fn from_discovered(target: &Row, found: Discovered) -> Self {
         Self {
             target: target.label.as_str().into(),
             type_name: found.type_name,
@@ -195,7 +195,7 @@ impl Searchable for UnmanagedDoc {
             "native_id" => self.native_id.as_str(),
             "managed" => return vec![truth(false)],
             "default" => return vec![truth(self.is_default)],
-            "tag" => return Tags::of(&self.properties).field_values(),
+            "tag" => return Tags::from_properties(&self.properties).field_values(),
             _ => return Vec::new(),
         };
         vec![Cow::Borrowed(value)]

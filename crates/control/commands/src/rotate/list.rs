@@ -8,7 +8,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, PLAN, stack_request};
 use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{ProjectId, Row, TARGET_STACK, Timestamp, TypeName};
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::shared::secrets::users::with_users;
@@ -76,19 +76,19 @@ impl Formae {
         Box::pin(async move {
             let project = &authorise::project_of(principal, project)?;
             let query = Query::maybe(query, &GENERATORS)?;
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, project, Purpose::List, Effects::default())
                 .await?;
             let mut all = Vec::new();
-            for stack in visible_stacks(&self.services, clearance, project, &query, "stack").await? {
+            for stack in visible_stacks(&self.services, caller, project, &query, "stack").await? {
                 for row in self.services.reader.rows(&stack.id).await? {
-                    let Some(mut listed) = ListedGenerator::of(&stack, &row) else { continue };
+                    let Some(mut listed) = ListedGenerator::from_row(&stack, &row) else { continue };
                     if query.passes(&listed) {
                         // Each has the providers' versions of its own stacks, as on a schedule.
                         let completing =
-                            Box::pin(self.complete_listed(clearance, project, &stack, row, &mut listed));
+                            Box::pin(self.complete_listed(caller, project, &stack, row, &mut listed));
                         VersionChoice::default().scope(completing).await?;
                         all.push(listed);
                     }
@@ -102,13 +102,13 @@ impl Formae {
     /// Adds a generator's users and obstacles.
     async fn complete_listed(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         stack: &StackRecord,
         generator: Row,
         listed: &mut ListedGenerator,
     ) -> Result<(), ControlError> {
-        let behind = match Box::pin(self.rotations.rows_behind(clearance, project, &generator)).await {
+        let behind = match Box::pin(self.rotations.rows_behind(caller, project, &generator)).await {
             // The rotation's plan fails for the same reason, which makes it an obstacle.
             Err(error) if !error.diagnostics.is_empty() => BTreeSet::new(),
             behind => behind?,
@@ -119,7 +119,7 @@ impl Formae {
         users.remove(&generator.id);
         let lost = self.lost_users(project, &generator).await?;
         for user in users.into_values().chain(lost) {
-            if !clearance.sees_row(&user).await? {
+            if !caller.sees_row(&user).await? {
                 listed.hidden_users += 1;
                 continue;
             }
@@ -131,10 +131,10 @@ impl Formae {
             });
         }
         listed.users.sort();
-        if listed.may_be_planned_by(clearance, project) {
+        if listed.may_be_planned_by(caller, project) {
             let mut obstacles = Vec::from_iter(pause(stack, listed).map(str::to_owned));
             for Obstacle { message, flag } in
-                Box::pin(self.rotation_obstacles(clearance, project, stack, generator)).await?
+                Box::pin(self.rotation_obstacles(caller, project, stack, generator)).await?
             {
                 obstacles.push(match flag {
                     Some(flag) => format!("{message}, so `rotate` needs `{flag}`"),
@@ -165,19 +165,19 @@ impl Formae {
                 ..RequestOptions::default()
             },
         };
-        let clearance = &self
+        let caller = &self
             .pipeline
             .authoriser
             .authorise(principal, project, Purpose::Plan, Effect::Stack(label.clone()).into())
             .await?;
-        let preview = self.assess_rotation(clearance, project, &request, generator, Intent::Preview).await;
+        let preview = self.assess_rotation(caller, project, &request, generator, Intent::Preview).await;
         Obstacle::all(preview, &BTreeSet::new())
     }
 }
 
 impl ListedGenerator {
     /// The facts that a row has; `None` unless it is a generator with a value.
-    fn of(stack: &StackRecord, row: &Row) -> Option<Self> {
+    fn from_row(stack: &StackRecord, row: &Row) -> Option<Self> {
         let object = row.current.as_ref().filter(|_| is_generator(&row.type_name))?;
         Some(Self {
             stack: stack.doc.label.clone(),

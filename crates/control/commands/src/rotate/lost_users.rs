@@ -4,7 +4,7 @@
 use crate::formae::Formae;
 use crate::records::stacks::{all_stacks, name_of_stack};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row, mask};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 
@@ -29,13 +29,13 @@ impl Formae {
     /// A warning for each of them. A refusal could last for ever, since such a row stays if its resource leaves the source.
     pub(crate) async fn lost_user_warnings(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         generator: &Row,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut warnings = Vec::new();
         for user in self.lost_users(project, generator).await? {
-            let name = if clearance.sees_row(&user).await? {
+            let name = if caller.sees_row(&user).await? {
                 let stack = name_of_stack(&self.services, &user.stack).await?;
                 format!("`{stack}/{}`", user.label)
             } else {
@@ -65,7 +65,7 @@ impl Formae {
 
 /// Whether a patch has replaced one of a row's secrets. The row does not record where that came from.
 fn has_patched_secret(row: &Row) -> bool {
-    let (Some(mark), Some(object)) = (PatchMark::of(row.declared_metadata()), &row.current) else {
+    let (Some(mark), Some(object)) = (PatchMark::from_metadata(row.declared_metadata()), &row.current) else {
         return false;
     };
     mark.properties(&object.sent).iter().any(|property| property.before == mask())

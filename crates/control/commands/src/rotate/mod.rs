@@ -16,7 +16,7 @@ use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Desired, ErrorCode, OnFailure, OperationKind, ProjectId, Row};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan, PlannedCommand};
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -76,12 +76,12 @@ impl Formae {
             check_project_exists(&self.services, &project).await?;
             let (stack, row) = self.find_generator(principal, &project, request).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, purpose, Effect::Stack(stack).into())
                 .await?;
-            let assessed = self.assess_rotation(clearance, &project, request, row, intent).await?;
+            let assessed = self.assess_rotation(caller, &project, request, row, intent).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
     }
@@ -89,7 +89,7 @@ impl Formae {
     /// Plans the rotation of a generator, and assesses its plan.
     pub(crate) async fn assess_rotation<'a>(
         &self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &ProjectId,
         request: &'a Rotate,
         generator: Row,
@@ -98,9 +98,9 @@ impl Formae {
         let address =
             format!("{}/{}", name_of_stack(&self.services, &generator.stack).await?, generator.label);
         let (mut prepared, checks) =
-            Box::pin(self.prepare_rotation(clearance, project, request, generator)).await?;
+            Box::pin(self.prepare_rotation(caller, project, request, generator)).await?;
         prepared.notes.rotates = Some(address);
-        let request = AssessRequest { clearance, options: &request.options, intent };
+        let request = AssessRequest { caller, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 
@@ -114,11 +114,11 @@ impl Formae {
     ) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
             let effect = Effect::Stack(stack.to_owned());
-            let clearance =
+            let caller =
                 &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
             let label = generator.label.clone();
-            let mut input = self.input_of(clearance, project, generator).await?;
-            self.rotations.add_due_rotations(clearance, &mut input).await?;
+            let mut input = self.input_of(caller, project, generator).await?;
+            self.rotations.add_due_rotations(caller, &mut input).await?;
             if !input.rotations.behind.is_empty() {
                 let behind = input.rotations.behind.clone();
                 let behind = with_users(&self.services, project, behind).await?;
@@ -171,13 +171,13 @@ impl Formae {
     /// The inputs of a plan that has only a generator, as it was last applied.
     async fn input_of(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         generator: Row,
     ) -> Result<FormaPlanInput, ControlError> {
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput::new(nothing);
-        self.planner.add_following(clearance, &mut input, vec![generator], OnFailure::Continue).await?;
+        self.planner.add_following(caller, &mut input, vec![generator], OnFailure::Continue).await?;
         let (rows, known) = self.planner.stored_rows(&input).await?;
         input.rows = rows;
         input.known = known;
@@ -187,24 +187,25 @@ impl Formae {
     /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
     async fn prepare_rotation(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &Rotate,
         generator: Row,
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
-        let warnings = Box::pin(self.lost_user_warnings(clearance, project, &generator)).await?;
+        let warnings = Box::pin(self.lost_user_warnings(caller, project, &generator)).await?;
         let id = generator.id.clone();
-        let mut input = self.input_of(clearance, project, generator).await?;
-        input.consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
-        self.planner.load(clearance, &mut input).await?;
+        let mut input = self.input_of(caller, project, generator).await?;
+        input.provider_plan_cache =
+            self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
+        self.planner.load(caller, &mut input).await?;
         if request.is_scheduled {
-            self.rotations.add_due_rotations(clearance, &mut input).await?;
+            self.rotations.add_due_rotations(caller, &mut input).await?;
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
-        let planned = self.planner.plan_desired(clearance, input, plan_options(request)).await?;
-        self.planner.prepare(clearance, planned, warnings).await
+        let planned = self.planner.plan_desired(caller, input, plan_options(request)).await?;
+        self.planner.prepare(caller, planned, warnings).await
     }
 }
 

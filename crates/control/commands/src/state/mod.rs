@@ -2,9 +2,9 @@
 //!
 //! The submodules move and compare rows, show outputs, and do the same for the single objects of a group.
 
-pub mod divergences;
 pub mod objects;
 pub mod outputs;
+pub mod resource_diffs;
 pub mod state_move;
 
 use crate::formae::State;
@@ -25,7 +25,7 @@ use formwork_core_model::{
     Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
-use formwork_deploy::authorise::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -340,18 +340,20 @@ impl State {
             let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
             let effects = Effects::on_stacks(stacks.clone());
             let purpose = Purpose::Destroy.before_review(intent, principal, &project, &stacks);
-            let clearance =
-                &self.pipeline.authoriser.authorise(principal, &project, purpose, effects).await?;
+            let caller = &self.pipeline.authoriser.authorise(principal, &project, purpose, effects).await?;
             let known = stacks_labelled(&self.services, &project, &stacks).await?;
             // Use the plugin versions that these stacks were last applied with.
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
             // Reject stacks that were applied from another project directory or environment, unless the request takes them
             // over. A removal is checked like a reconcile; `None`, because it has no forma (Pkl source).
-            let mut warnings =
-                Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
+            let mut warnings = Origin::from_options(&request.options).check(
+                Mode::Reconcile,
+                &NamedStack::docs(&known),
+                None,
+            )?;
             let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
             let all = stack_rows(&self.services, &project).await?;
-            let dependents = self.dependents(clearance, &project, &all, &going).await?;
+            let dependents = self.dependents(caller, &project, &all, &going).await?;
 
             // Plan a destroy in which every object is retained, so that only the rows go.
             let to_plan = |(stack, rows): &(String, Vec<Row>)| {
@@ -367,7 +369,7 @@ impl State {
             );
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =
-                    Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
+                    Cause::new(format!("`{}` is removed from the state; its object stays", step.label), None);
             }
             for (stack, row) in dependents {
                 // The store lets a row go only if the operation holds the stacks that name it.
@@ -383,11 +385,11 @@ impl State {
                 .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
             // Add the removals of single objects, except from groups that are removed as a whole.
             objects.retain(|named| !going.contains(&named.group.1.id));
-            Box::pin(self.add_removals(clearance, &objects, &mut prepared)).await?;
+            Box::pin(self.add_removals(caller, &objects, &mut prepared)).await?;
             prepared.hash = prepared.plan.hash();
 
             prepared.state_edit = Some(StateEdit::Remove);
-            let request = AssessRequest { clearance, options: &request.options, intent };
+            let request = AssessRequest { caller, options: &request.options, intent };
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
@@ -400,7 +402,7 @@ impl State {
     /// `STILL_REFERENCED` if a resource that stays takes a value from one, or is of a stack that the caller may not see.
     async fn dependents<'r>(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         all: &'r [(String, Vec<Row>)],
         going: &BTreeSet<RowId>,
@@ -413,7 +415,7 @@ impl State {
                     continue;
                 }
                 let ordering = ordering_references(&self.services, project, row).await?;
-                if stack != TARGET_STACK && !clearance.sees_stack(stack) {
+                if stack != TARGET_STACK && !caller.sees_stack(stack) {
                     referrers.push(HIDDEN_RESOURCE.to_owned());
                 } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {
                     let address =

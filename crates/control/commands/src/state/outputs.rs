@@ -84,7 +84,7 @@ impl State {
             let reading =
                 Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
             // The right to plan is not enough: a plan shows no secret.
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, project, Purpose::Apply, reading.into())
@@ -111,7 +111,7 @@ impl State {
             let mut effects = Effects::default();
             // The caller must be allowed to refer to every stack that the output shows a value of.
             effects.add_shown(stack, &declared);
-            clearance.authorise(effects).await?;
+            caller.authorise(effects).await?;
             let mut rows = StackRows::new();
             // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
             let mut hidden = Vec::new();
@@ -138,15 +138,15 @@ impl State {
             if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
                 return Err(not_found());
             }
-            clearance.authorise(effects).await?;
-            clearance.audit_secrets().await?;
+            caller.authorise(effects).await?;
+            caller.audit_secrets().await?;
 
             let mut fetched = Vec::new();
             for reference in hidden {
                 let row = row_of(&rows, &reference)
                     .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
                 fetched.push((
-                    self.pipeline.observer.reveal(clearance, project, row, &reference).await?,
+                    self.pipeline.observer.reveal(caller, project, row, &reference).await?,
                     reference,
                 ));
             }

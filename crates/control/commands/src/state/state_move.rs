@@ -21,7 +21,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::reviews::may_apply_own_review;
-use formwork_deploy::authorise::{Clearance, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_deploy::shared::request::Intent;
@@ -86,7 +86,7 @@ impl State {
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
             let purpose = Purpose::Apply.before_review(intent, principal, &project, &labels);
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
@@ -96,14 +96,14 @@ impl State {
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
             for stack in &known {
                 if stack.record.is_none() {
-                    self.check_no_formation(clearance, &project, &format!("{}/", stack.label)).await?;
+                    self.check_no_formation(caller, &project, &format!("{}/", stack.label)).await?;
                 }
-                self.pipeline.locks.ensure_idle(clearance, &stack.id).await?;
+                self.pipeline.locks.ensure_idle(caller, &stack.id).await?;
             }
-            let origin = Origin::of(&request.options);
+            let origin = Origin::from_options(&request.options);
             let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
-            let prepared = self.planned_move(clearance, &project, source, to, &origin).await?;
-            let request = AssessRequest { clearance, options: &request.options, intent };
+            let prepared = self.planned_move(caller, &project, source, to, &origin).await?;
+            let request = AssessRequest { caller, options: &request.options, intent };
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
@@ -113,7 +113,7 @@ impl State {
     /// The plan of a move, with its writes to the records of stacks.
     async fn planned_move(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         source: &ListedRow,
         to: Address<'_>,
@@ -138,7 +138,7 @@ impl State {
         }
         rows.extend(self.services.reader.rows(&target_stack(project)).await?);
         let RecordChanges { writes, settings } =
-            self.records_after_move(clearance, project, [from, to], is_last, origin).await?;
+            self.records_after_move(caller, project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
         let hash = plan.hash();
         Ok(PreparedPlan {
@@ -152,7 +152,7 @@ impl State {
     /// resource is removed when the operation ends, so its outputs move with the resource.
     pub(crate) async fn records_after_move(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         [from, to]: [Address<'_>; 2],
         is_last: bool,
@@ -192,8 +192,8 @@ impl State {
                 changes.writes.push(stack.write(project, after));
             }
             // A stack joins the plan with its settings. An output that only follows must not make the move need more rights.
-            let is_reviewed = !clearance.is_for_change() && may_apply_own_review(clearance, project, label);
-            if !is_reviewed && !authorise::may(clearance, &stack_request(APPLY, project, label)) {
+            let is_reviewed = !caller.is_for_change() && may_apply_own_review(caller, project, label);
+            if !is_reviewed && !authorise::may(caller, &stack_request(APPLY, project, label)) {
                 continue;
             }
             changes.settings.extend(SettingChange::of_stack(

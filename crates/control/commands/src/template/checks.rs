@@ -57,7 +57,7 @@ impl FrontEndChecks for DeleteChecks<'_> {
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        match self.formations.preflight(context.clearance, self.record, context.prepared).await {
+        match self.formations.preflight(context.caller, self.record, context.prepared).await {
             Err(blocked) if blocked.code == ErrorCode::FormationDeleteFailed => {
                 assessment.refuse(RefusalKind::Blocked, blocked);
                 Ok(())

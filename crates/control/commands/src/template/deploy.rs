@@ -14,7 +14,7 @@ use formwork_core_model::{
     ErrorCode, Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks};
-use formwork_deploy::authorise::{Clearance, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::outdated::outdated;
 use formwork_deploy::shared::request::Intent;
@@ -94,7 +94,7 @@ impl Formations {
                 .project_to_write(principal, request.project_id.as_ref(), "formations:CreateFormation")
                 .await?;
             let permit = self.authoriser.permit(principal, &Self::creating(&project), &request.name).await?;
-            let clearance = &self
+            let caller = &self
                 .authorise(principal, &project, Purpose::Apply, None)
                 .await?
                 .with_formation_permit(permit, &request.name);
@@ -105,7 +105,7 @@ impl Formations {
             let mut checked = self.templates.prepare(&request.template).await?;
             let supplied = supplied(request.parameters.as_ref(), false);
             let plan_input = FormationPlanInput {
-                clearance,
+                caller,
                 project: &project,
                 name: UNNAMED,
                 existing: None,
@@ -141,7 +141,7 @@ impl Formations {
             prepared.records.push(doc.creation(&stack, &project));
             let deploy = Deploy { formation: stack, operation };
             let checks = DeployChecks { formations: self, new_name: Some(&request.name) };
-            self.start_formation(clearance, prepared, &request.options, &checks, deploy).await
+            self.start_formation(caller, prepared, &request.options, &checks, deploy).await
         })
     }
 
@@ -174,13 +174,13 @@ impl Formations {
             .authoriser
             .permit(principal, &existing.access_request("formations:UpdateFormation"), id.as_str())
             .await?;
-        let clearance = &self
+        let caller = &self
             .authorise(principal, &existing.project, Purpose::Apply, Some(id))
             .await?
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         let claimed = claim(&existing.doc, &request.options)?;
-        self.pipeline.locks.ensure_idle(clearance, &existing.id).await?;
+        self.pipeline.locks.ensure_idle(caller, &existing.id).await?;
         self.pipeline.versions.adopt_to_apply([id.clone()].into()).await?;
         let wanted = TemplateRequest {
             template: request.template,
@@ -190,7 +190,7 @@ impl Formations {
         let ChosenTemplate { mut checked, source: template_source, supplied } =
             self.choose_template(wanted, Some(&existing)).await?;
         let plan_input = FormationPlanInput {
-            clearance,
+            caller,
             project: &existing.project,
             name: &existing.doc.name,
             existing: Some(&existing),
@@ -219,13 +219,13 @@ impl Formations {
         prepared.records.push(existing.replaced_by(&doc));
         let deploy = Deploy { formation: id.clone(), operation };
         let checks = DeployChecks { formations: self, new_name: None };
-        self.start_formation(clearance, prepared, &request.options, &checks, deploy).await
+        self.start_formation(caller, prepared, &request.options, &checks, deploy).await
     }
 
     /// Assesses the plan of a formation, and starts it as the operation of `deploy`.
     pub(super) async fn start_formation(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: PreparedPlan,
         options: &RequestOptions,
         checks: &dyn FrontEndChecks,
@@ -237,7 +237,7 @@ impl Formations {
             stack: deploy.formation.clone(),
             on_conflict: record_conflict,
         };
-        let request = AssessRequest { clearance, options, intent: Intent::Run };
+        let request = AssessRequest { caller, options, intent: Intent::Run };
         let assessed = self.pipeline.assessor.assess(prepared, request, checks).await?;
         self.pipeline.starter.start(assessed, operation).await?;
         Ok(deploy)

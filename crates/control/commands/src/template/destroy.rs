@@ -48,9 +48,9 @@ impl Formations {
                 .authoriser
                 .permit(principal, &existing.access_request("formations:DeleteFormation"), id.as_str())
                 .await?;
-            let clearance = self.authorise(principal, &existing.project, Purpose::Destroy, Some(id)).await?;
-            let clearance = &clearance.with_formation_permit(permit, id.as_str());
-            self.pipeline.locks.ensure_idle(clearance, &existing.id).await?;
+            let caller = self.authorise(principal, &existing.project, Purpose::Destroy, Some(id)).await?;
+            let caller = &caller.with_formation_permit(permit, id.as_str());
+            self.pipeline.locks.ensure_idle(caller, &existing.id).await?;
             let mut prepared = self.prepare_deletion(&existing, options).await?;
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {
@@ -68,7 +68,7 @@ impl Formations {
             prepared.records.push(existing.replaced_by(&doc));
             let checks = DeleteChecks { formations: self, record: &existing };
             self.start_formation(
-                clearance,
+                caller,
                 prepared,
                 options,
                 &checks,
@@ -105,13 +105,13 @@ impl Formations {
     ) -> BoxFuture<'a, Result<ShownPlan, ControlError>> {
         Box::pin(async move {
             let existing = load_formation(&self.services, principal, id).await?;
-            let clearance = &self.authorise(principal, &existing.project, Purpose::Plan, Some(id)).await?;
+            let caller = &self.authorise(principal, &existing.project, Purpose::Plan, Some(id)).await?;
             let prepared = self.prepare_deletion(&existing, options).await?;
             let checks = DeleteChecks { formations: self, record: &existing };
             let assessed = self
                 .pipeline
                 .assessor
-                .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
+                .assess(prepared, AssessRequest { caller, options, intent }, &checks)
                 .await?;
             Ok(assessed.preview().shown)
         })

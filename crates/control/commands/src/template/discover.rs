@@ -35,7 +35,7 @@ impl Formations {
     ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
         Box::pin(async move {
             let record = load_formation(&self.services, principal, id).await?;
-            let clearance = &self.authorise(principal, &record.project, Purpose::Plan, Some(id)).await?;
+            let caller = &self.authorise(principal, &record.project, Purpose::Plan, Some(id)).await?;
             let rows = self.services.reader.rows(id).await?;
             let managed: BTreeSet<_> = match scope {
                 DiscoveryScope::Others => {
@@ -54,8 +54,8 @@ impl Formations {
             for target in rows.iter().filter(|row| row.is_target() && row.current.is_some()) {
                 let request = DiscoverRequest {
                     project: record.project.clone(),
-                    actor: clearance.actor.clone(),
-                    trace: clearance.trace.clone(),
+                    actor: caller.actor.clone(),
+                    trace: caller.trace.clone(),
                     secret_paths: secret_paths.clone(),
                     target: Some(target.clone()),
                     types: self.services.catalog.discovered_at(target),
@@ -63,7 +63,7 @@ impl Formations {
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };
-                let found = self.pipeline.observer.discover(clearance, request).await?;
+                let found = self.pipeline.observer.discover(caller, request).await?;
                 all.found.extend(found.found);
                 all.left_out.extend(found.left_out);
             }

@@ -15,7 +15,7 @@ use formwork_services::request::environment::EnvironmentName;
 /// # Errors
 /// `VALIDATION_FAILED` if the formation belongs to another project or environment, and is not taken over.
 pub(crate) fn claim(doc: &FormationDoc, options: &RequestOptions) -> Result<FormationDoc, ControlError> {
-    let origin = Origin::of(options);
+    let origin = Origin::from_options(options);
     let mut stack = as_stack(doc);
     origin.check(Mode::Reconcile, std::slice::from_ref(&stack), None)?;
     if origin.is_known() {
@@ -44,7 +44,7 @@ pub(crate) fn check_deletes(
     plan: &Plan,
 ) -> Result<(), ControlError> {
     let deletes = plan.steps.iter().any(|step| step.may_replace() || deletes_for_good(plan, step));
-    if deletes { Origin::of(options).check_deletes(&[as_stack(doc)], None) } else { Ok(()) }
+    if deletes { Origin::from_options(options).check_deletes(&[as_stack(doc)], None) } else { Ok(()) }
 }
 
 /// A formation as the checks of ownership see it. Its template does not name it, so it has no file.

@@ -16,7 +16,7 @@ use formwork_core_model::{
     Desired, Diagnostic, Json, OperationKind, RefTarget, ResourceDesired, Row, Severity, StackKey,
 };
 use formwork_deploy::authorise::each_ref;
-use formwork_deploy::consult::Consultation;
+use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
 use formwork_deploy::shared::request::Refresh;
@@ -47,8 +47,7 @@ impl Formations {
         notes.kept_secrets = kept.names;
         notes.origin = Some(plan_input.origin());
         // A formation has other checks than the stack of a forma.
-        let (mut prepared, _) =
-            Box::pin(self.planner.prepare(plan_input.clearance, state, Vec::new())).await?;
+        let (mut prepared, _) = Box::pin(self.planner.prepare(plan_input.caller, state, Vec::new())).await?;
         prepared.notes = notes;
         prepared.warnings.splice(..0, checked.warnings.drain(..).chain(kept.warnings).chain(omitted));
         if let Some(record) = plan_input.existing {
@@ -64,7 +63,7 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<FormaPlanInput, ControlError> {
         let _stage = Stage::for_names("declare", || BTreeSet::from([plan_input.name.to_owned()]));
-        let clearance = plan_input.clearance;
+        let caller = plan_input.caller;
         let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
         let mut desired =
@@ -76,8 +75,8 @@ impl Formations {
             Some(_) => progress::during(Phase::LoadingState, self.services.reader.rows(&stack)).await?,
             None => Vec::new(),
         };
-        admit_declarations(&self.pipeline, clearance, &desired, &rows).await?;
-        let found = self.pipeline.consultant.ask_handlers(clearance, &desired).await?;
+        admit_declarations(&self.pipeline, caller, &desired, &rows).await?;
+        let found = self.pipeline.provider_planner.ask_handlers(caller, &desired).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));
         }
@@ -102,26 +101,30 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        let clearance = plan_input.clearance;
+        let caller = plan_input.caller;
         let _stage = Stage::for_desired("load", &input.desired);
-        input.consultation =
-            self.consultation(plan_input, checked.template.raw(), &input.desired, input.is_incomplete)?;
+        input.provider_plan_cache = self.provider_plan_cache(
+            plan_input,
+            checked.template.raw(),
+            &input.desired,
+            input.is_incomplete,
+        )?;
         self.pipeline
             .host
-            .check_host_access(clearance, &input.desired, &input.rows, &[], clearance.may_connect())
+            .check_host_access(caller, &input.desired, &input.rows, &[], caller.may_connect())
             .await?;
         if plan_input.existing.is_some() && plan_input.observe == ObservePolicy::Live {
-            input.relocations.may_connect = clearance.may_connect();
+            input.relocations.may_connect = caller.may_connect();
             input.relocations.take_over = plan_input.options.take_over;
-            self.planner.relocate(clearance, input).await?;
+            self.planner.relocate(caller, input).await?;
             let all: BTreeSet<_> = input.rows.iter().map(|row| row.id.clone()).collect();
-            self.planner.read_or_defer(clearance, input, &all).await?;
+            self.planner.read_or_defer(caller, input, &all).await?;
         }
         input.relocations.facts.is_from_history = plan_input.template_source != TemplateSource::Request;
-        let FormaPlanInput { desired, rows, imports, consultation, .. } = input;
+        let FormaPlanInput { desired, rows, imports, provider_plan_cache, .. } = input;
         let importer = &self.pipeline.importer;
         *imports = importer
-            .imports(clearance, desired, rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
+            .imports(caller, desired, rows, &BTreeMap::new(), BTreeMap::new(), &provider_plan_cache.fresh)
             .await?;
         Ok(())
     }
@@ -133,12 +136,13 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
         input: FormaPlanInput,
     ) -> Result<(PlannedState, KeptSecrets), ControlError> {
-        let clearance = plan_input.clearance;
-        let mut open = self.planner.begin_plan(clearance, input, plan_options()).await?;
+        let caller = plan_input.caller;
+        let mut open = self.planner.begin_plan(caller, input, plan_options()).await?;
         let input = &mut open.input;
         // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
         let is_from_past = plan_input.template_source != TemplateSource::Request;
-        let lowered = (is_from_past && input.consultation.may_read_more()).then(|| input.desired.clone());
+        let lowered =
+            (is_from_past && input.provider_plan_cache.may_read_more()).then(|| input.desired.clone());
         let mut kept = self.drop_omitted(plan_input, input)?;
         let mut after_reads = |input: &mut FormaPlanInput| -> Result<(), ControlError> {
             if let Some(lowered) = &lowered {
@@ -147,7 +151,7 @@ impl Formations {
             }
             Ok(())
         };
-        let planned = self.planner.read_and_plan(clearance, input, &mut after_reads).await?;
+        let planned = self.planner.read_and_plan(caller, input, &mut after_reads).await?;
         let output = planned.map_err(|found| ControlError::invalid_template(&found))?;
         self.check_portable(&checked.template, &input.desired, &output.plan, &input.rows)?;
         if plan_input.template_source.revision().is_some() {
@@ -160,7 +164,7 @@ impl Formations {
             )
             .await?;
         }
-        Ok((self.planner.finish_plan(clearance, open, output).await?, kept))
+        Ok((self.planner.finish_plan(caller, open, output).await?, kept))
     }
 
     /// Gives each resource that is declared under a former id or name an alias, which pairs it with its row.
@@ -271,30 +275,31 @@ impl Formations {
         Ok(warnings)
     }
 
-    /// Starts the consultation for a plan, with the reads that its request asks for.
-    fn consultation(
+    /// Creates the cache of provider plans for a request, with the reads that its request asks for.
+    fn provider_plan_cache(
         &self,
         input: &FormationPlanInput<'_>,
         template: &Json,
         desired: &Desired,
         incomplete: bool,
-    ) -> Result<Consultation, ControlError> {
+    ) -> Result<ProviderPlanCache, ControlError> {
         let options = input.options;
-        let mut consultation = self.pipeline.consultant.consultation(input.clearance, options.plan_hash);
-        consultation.opinions.restricted = !input.clearance.may_connect();
-        consultation.repeatable.clone_from(&options.repeatable_questions);
+        let mut provider_plan_cache =
+            self.pipeline.provider_planner.provider_plan_cache(input.caller, options.plan_hash);
+        provider_plan_cache.opinions.restricted = !input.caller.may_connect();
+        provider_plan_cache.repeatable.clone_from(&options.repeatable_questions);
         // Without all of its parameters, a plan cannot tell which resources change.
         if input.observe == ObservePolicy::Live && (!incomplete || options.refresh == Refresh::None) {
-            consultation.deferred.mode = options.refresh;
+            provider_plan_cache.deferred.mode = options.refresh;
         }
         if options.refresh != Refresh::Changed {
-            return Ok(consultation);
+            return Ok(provider_plan_cache);
         }
         let Some(record) = input.existing else {
-            return Ok(consultation);
+            return Ok(provider_plan_cache);
         };
         // Only changed resources are read, and those that the request names.
-        let deferred = &mut consultation.deferred;
+        let deferred = &mut provider_plan_cache.deferred;
         deferred.forces_all = options.refresh_resources.iter().any(|id| id == "*");
         let forced = options.refresh_resources.iter().map(|id| (record.id.clone(), id.as_str().into()));
         deferred.forced = forced.collect();
@@ -312,7 +317,7 @@ impl Formations {
                 });
             });
         }
-        Ok(consultation)
+        Ok(provider_plan_cache)
     }
 }
 

@@ -14,7 +14,7 @@ use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{ErrorCode, Observation, OnFailure, Plan, ProjectId, StackId, StackKey};
 use formwork_deploy::assess::{AssessRequest, Preview};
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_deploy::shared::request::Intent;
@@ -101,7 +101,7 @@ impl TemplateSource {
 
 /// Inputs for planning a formation.
 pub(crate) struct FormationPlanInput<'a> {
-    pub(crate) clearance: &'a Clearance,
+    pub(crate) caller: &'a AuthorisedCaller,
     pub(crate) project: &'a ProjectId,
     pub(crate) name: &'a str,
     pub(crate) existing: Option<&'a FormationRecord>,
@@ -199,7 +199,7 @@ impl Formations {
         if let Some(record) = existing.as_ref().filter(|record| record.project != project) {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
-        let clearance = &self
+        let caller = &self
             .authorise(principal, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id))
             .await?;
         self.pipeline
@@ -209,7 +209,7 @@ impl Formations {
         if let Some(record) = &existing {
             if options.take_over && is_saved {
                 // The plan keeps this consent for the user who applies it.
-                authorise::check_allowed(clearance, &record.access_request("formations:UpdateFormation"))?;
+                authorise::check_allowed(caller, &record.access_request("formations:UpdateFormation"))?;
             }
             claim(&record.doc, options)?;
         }
@@ -224,7 +224,7 @@ impl Formations {
         let ChosenTemplate { mut checked, source: template_source, supplied } =
             self.choose_template(wanted, existing.as_ref()).await?;
         let plan_input = FormationPlanInput {
-            clearance,
+            caller,
             project: &project,
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
@@ -250,7 +250,7 @@ impl Formations {
         let assessed = self
             .pipeline
             .assessor
-            .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
+            .assess(prepared, AssessRequest { caller, options, intent }, &checks)
             .await?;
         let mut preview = assessed.preview();
         show_failed_reads(&mut preview);
@@ -259,7 +259,7 @@ impl Formations {
             return Ok(PlannedForma { settings, ..preview.shown.into() });
         }
         let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
-        inputs.notes = inputs.notes.saved(clearance);
+        inputs.notes = inputs.notes.saved(caller);
         let kept = SavePlan {
             hash: shown.hash,
             secrets: &secrets,
@@ -280,11 +280,11 @@ impl Formations {
         project: &ProjectId,
         purpose: Purpose,
         formation: Option<&StackId>,
-    ) -> Result<Clearance, ControlError> {
+    ) -> Result<AuthorisedCaller, ControlError> {
         let effects = Effect::Formation(formation.cloned()).into();
-        let clearance = self.pipeline.authoriser.authorise(principal, project, purpose, effects).await?;
+        let caller = self.pipeline.authoriser.authorise(principal, project, purpose, effects).await?;
         self.pipeline.versions.follow(formation.into_iter().cloned().collect()).await?;
-        Ok(clearance)
+        Ok(caller)
     }
 
     /// The access request for planning an existing formation, or a new one.

@@ -61,7 +61,7 @@ fn bindings(type_name: &TypeName) -> String {
 }
 
 /// Whether a step's new object will inherit its project's model. An update keeps the properties that it omits, so only
-/// its rehearsal can tell.
+/// its dry run can tell.
 fn will_inherit(step: &Step) -> bool {
     matches!(step.action, Action::Create | Action::Replace)
         && step.after.as_ref().is_some_and(|after| lacks_model_binding(&step.type_name, after))

@@ -38,7 +38,7 @@ pub struct Lineage {
 
 impl Lineage {
     /// The lineage of a deploy that is ending. `doc` is from before its end.
-    pub fn of(doc: &FormationDoc, pending: &PendingDeploy, ending: &Ending<'_>) -> Self {
+    pub fn new(doc: &FormationDoc, pending: &PendingDeploy, ending: &Ending<'_>) -> Self {
         let renews = |step: &&Step| match (&step.action, &step.guard) {
             (Action::Replace, Guard::Unchanged { native_id, .. }) => (ending.rows)(&step.row)
                 .and_then(|row| row.current.as_ref())

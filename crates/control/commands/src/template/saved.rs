@@ -220,9 +220,8 @@ impl Formations {
                 self.unchanged_formation(principal, stack, request).await?;
                 of_rows?;
             }
-            let clearance =
-                &self.authorise(principal, &prepared.plan.project, Purpose::Plan, formation).await?;
-            let request = AssessRequest { clearance, options, intent: Intent::Preview };
+            let caller = &self.authorise(principal, &prepared.plan.project, Purpose::Plan, formation).await?;
+            let request = AssessRequest { caller, options, intent: Intent::Preview };
             self.pipeline.assessor.check_state(prepared, request).await
         };
         // A preview reports an outdated plan as a refusal, instead of failing.
@@ -331,7 +330,7 @@ impl Formations {
             let Saved { inputs, own: request } =
                 self.open_inputs(hash, inputs.as_ref().unwrap_or(&saved.request))?;
             let permit = self.permit_apply(principal, &saved, &request, name).await?;
-            let clearance =
+            let caller =
                 self.authorise(principal, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
             self.pipeline.assessor.restore_versions(&saved.plan, &inputs).await?;
@@ -343,12 +342,12 @@ impl Formations {
             let mut plan = Plan::clone(&saved.plan);
             let new_name = if request.formation.is_none() { name } else { None };
             let onto = match request.formation.clone() {
-                Some(id) => self.onto_existing(&clearance, id, request, &inputs.notes, &operation).await?,
+                Some(id) => self.onto_existing(&caller, id, request, &inputs.notes, &operation).await?,
                 None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
             inputs.check_rows_unchanged(&plan, &rows)?;
-            let clearance = &clearance.with_formation_permit(permit, stack.as_str());
+            let caller = &caller.with_formation_permit(permit, stack.as_str());
             let options = self
                 .pipeline
                 .assessor
@@ -358,7 +357,7 @@ impl Formations {
             prepared.records.push(record);
             let checks = DeployChecks { formations: self, new_name };
             let deploy = Deploy { formation: stack, operation };
-            self.start_formation(clearance, prepared, &options, &checks, deploy).await
+            self.start_formation(caller, prepared, &options, &checks, deploy).await
         })
     }
 

@@ -18,7 +18,7 @@ pub(super) fn changed_settings(
 ) -> Vec<SettingChange> {
     let name = plan_input.name;
     let Some(record) = plan_input.existing else { return template_settings(name, &Json::Null, template) };
-    if !authorise::may(plan_input.clearance, &record.access_request("formations:GetFormation")) {
+    if !authorise::may(plan_input.caller, &record.access_request("formations:GetFormation")) {
         return Vec::new();
     }
     let mut changes = template_settings(name, &record.template(&services.key).unwrap_or_default(), template);

@@ -3,7 +3,7 @@
 
 use super::Templates;
 use formwork_core_model::SourceFile;
-use formwork_formation::drawable;
+use formwork_formation::redacted_source;
 use formwork_platform::Platform;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
@@ -22,9 +22,9 @@ impl Templates {
     /// Masks the secrets in a template's text; `None` if a client needs no help to show the rest.
     pub fn masked_source<'a>(&'a self, text: &'a str) -> BoxFuture<'a, Option<MaskedSource>> {
         Box::pin(self.blocking.run(move || {
-            // `drawable` masks what may be secret, and borrows the text if nothing is.
-            let Cow::Owned(by_client) = drawable(text, &*Platform::catalog()) else { return None };
-            let by_server = drawable(text, &*self.services.catalog);
+            // `redacted_source` masks what may be secret, and borrows the text if nothing is.
+            let Cow::Owned(by_client) = redacted_source(text, &*Platform::catalog()) else { return None };
+            let by_server = redacted_source(text, &*self.services.catalog);
             (by_server != by_client.as_str()).then(|| MaskedSource {
                 by_server: SourceFile::new("", by_server),
                 by_client: SourceFile::new("", by_client),

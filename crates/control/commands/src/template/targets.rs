@@ -62,7 +62,7 @@ impl Formations {
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
             let Some(config) = target.as_target().config() else { continue };
             let Some(namespace) = target.as_target().namespace() else { continue };
-            let before = TargetView::of(&object.sent).config().unwrap_or_default();
+            let before = TargetView::new(&object.sent).config().unwrap_or_default();
             let mut changed = changed_keys(&config, &before, &self.services.key);
             changed.retain(|key| !self.services.catalog.config_may_change(namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();

@@ -166,14 +166,16 @@ impl Templates {
         }
         found.extend(
             self.pipeline
-                .consultant
+                .provider_planner
                 .ask_handlers_of(principal, &desired, asked.into_iter())
                 .await?
                 .iter()
                 .cloned(),
         );
         if handlers == Handlers::OnlyProviders && !found.has_errors() {
-            found.extend(self.pipeline.consultant.ask_providers(principal, &desired).await?.iter().cloned());
+            found.extend(
+                self.pipeline.provider_planner.ask_providers(principal, &desired).await?.iter().cloned(),
+            );
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_engine_core::names;
 use formwork_forma_model::stack_id;
@@ -33,7 +33,7 @@ pub(crate) struct ChangedReferences {
 /// Pins the references of a loaded input. A trial plan shows their present values.
 pub(crate) async fn pin_references(
     planner: &FormaPlanner,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     input: &mut FormaPlanInput,
     adjustments: &mut Adjustments,
     pinning: Pinning,
@@ -43,7 +43,7 @@ pub(crate) async fn pin_references(
         return ChangedReferences::default();
     }
     let declared = input.desired.clone();
-    let trial = planner.consulted_plan(clearance, input).await;
+    let trial = planner.consulted_plan(caller, input).await;
     input.desired = declared;
     // The real plan reports the error.
     trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()

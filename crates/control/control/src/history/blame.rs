@@ -225,9 +225,12 @@ impl History {
         let changes =
             causes.iter().filter_map(|(_, cause)| cause.as_ref()).filter(|cause| cause.before.is_some());
         let Some(oldest) = changes.min_by_key(|cause| cause.number) else { return Ok(()) };
-        let secrets =
-            secrets_since(&self.services, std::slice::from_ref(&row.stack), Moment::of(&oldest.record))
-                .await?;
+        let secrets = secrets_since(
+            &self.services,
+            std::slice::from_ref(&row.stack),
+            Moment::from_record(&oldest.record),
+        )
+        .await?;
         let places = secrets.of_row(&row.id);
         for (path, cause) in causes {
             secrets.conceal_change(
@@ -249,7 +252,7 @@ impl History {
         row: &Row,
         listed: &[(String, Row)],
     ) -> Result<Option<ResourceDrift>, ControlError> {
-        let clearance =
+        let caller =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
         let unread = |reason: &str| {
             describe_drift(&self.services, row, DriftFound::Unreadable(reason.to_owned()), &[])
@@ -267,13 +270,13 @@ impl History {
         }
         let rows = std::slice::from_ref(row);
         let observed: BTreeMap<_, Observation> =
-            self.pipeline.observer.observe(clearance, project, rows, &all).await?;
+            self.pipeline.observer.observe(caller, project, rows, &all).await?;
         let share = formwork_engine::Share::Whole;
         let mut found =
-            self.pipeline.observer.drift_of_rows(clearance, project, rows, &all, &observed, share).await?;
+            self.pipeline.observer.drift_of_rows(caller, project, rows, &all, &observed, share).await?;
         let shown = found.values_mut().collect();
-        let sources = SecretSources::StateAndProviders(clearance, &observed);
-        self.pipeline.observer.conceal_pasted(clearance, project, &row.stack, shown, sources).await?;
+        let sources = SecretSources::StateAndProviders(caller, &observed);
+        self.pipeline.observer.conceal_pasted(caller, project, &row.stack, shown, sources).await?;
         Ok(found.remove(&row.id))
     }
 }

@@ -88,7 +88,7 @@ impl History {
         let records = || operations.iter().map(|operation| operation.record);
         let Some(oldest) = records().min_by_key(|record| record.started_at) else { return Ok(()) };
         let stacks: Vec<StackId> = records().flat_map(|record| record.stacks.clone()).collect();
-        let secrets = secrets_since(&self.services, &stacks, Moment::of(oldest)).await?;
+        let secrets = secrets_since(&self.services, &stacks, Moment::from_record(oldest)).await?;
         for ShownOperation { about, dropped, .. } in operations {
             for (_, value) in about.variables.iter_mut().filter(|(name, _)| dropped.contains(*name)) {
                 if !secrets.paths_in(value, &Path::root(), &[]).is_empty() {

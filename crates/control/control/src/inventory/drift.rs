@@ -12,7 +12,7 @@ use formwork_commands::template::view::load_formation;
 use formwork_core_model::{
     Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,
 };
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_deploy::observe::drift::computed::computed_changes;
 use formwork_deploy::observe::drift::patches::{add_patches, patches_of};
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift, describe_drift};
@@ -145,15 +145,15 @@ impl DriftReports {
     ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
             let stack = known_stack(&self.services, &project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            formwork_commands::records::selection::check_stack_environment(clearance, &record.doc)?;
-            self.drift_of(clearance, &project, &stack.id, label, source).await
+            formwork_commands::records::selection::check_stack_environment(caller, &record.doc)?;
+            self.drift_of(caller, &project, &stack.id, label, source).await
         })
     }
 
@@ -170,13 +170,13 @@ impl DriftReports {
         Box::pin(async move {
             let record = load_formation(&self.services, principal, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &record.project, Purpose::Plan, effect.into())
                 .await?;
-            self.pipeline.locks.ensure_idle(clearance, &record.id).await?;
-            let found = self.drift_of(clearance, &record.project, id, &record.doc.name, None).await?;
+            self.pipeline.locks.ensure_idle(caller, &record.id).await?;
+            let found = self.drift_of(caller, &record.project, id, &record.doc.name, None).await?;
             Ok(FormationDrift {
                 formation: id.clone(),
                 checked: found.checked,
@@ -205,11 +205,11 @@ impl DriftReports {
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-            let clearance =
+            let caller =
                 &self.pipeline.authoriser.authorise(principal, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
-                match self.drift_of(clearance, &project, &stack.id, &stack.name, None).await {
+                match self.drift_of(caller, &project, &stack.id, &stack.name, None).await {
                     Ok(drift) => all.stacks.push(drift),
                     Err(error) if error.code == ErrorCode::OperationInProgress => all.busy.push(stack.name),
                     Err(error) => return Err(error),
@@ -222,17 +222,17 @@ impl DriftReports {
     /// Reads the objects of a stack or a formation and reports their drift.
     async fn drift_of(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         id: &StackId,
         name: &str,
         source: Option<&Forma>,
     ) -> Result<StackDrift, ControlError> {
-        let mut rows = self.idle_rows(clearance, id).await?;
+        let mut rows = self.idle_rows(caller, id).await?;
         if let Some(forma) = source {
             self.pipeline.versions.adopt([id.clone()].into()).await?;
             let own: Vec<&Row> = rows.iter().collect();
-            Box::pin(self.planner.declare_roots(clearance, project, forma, &own, &own)).await?;
+            Box::pin(self.planner.declare_roots(caller, project, forma, &own, &own)).await?;
         } else {
             self.pipeline.versions.follow([id.clone()].into()).await?;
         }
@@ -245,7 +245,7 @@ impl DriftReports {
         if is_forma_stack(id) {
             all.extend(self.services.reader.rows(&target_stack(project)).await?);
         }
-        let mut observed = self.pipeline.observer.observe(clearance, project, &rows, &all).await?;
+        let mut observed = self.pipeline.observer.observe(caller, project, &rows, &all).await?;
         for row in
             hidden.into_iter().filter(|row| row.current.is_some() && self.pipeline.locator.can_be_read(row))
         {
@@ -259,10 +259,10 @@ impl DriftReports {
         let mut drift = self
             .pipeline
             .observer
-            .drift_of_rows(clearance, project, &rows, &all, &observed, Share::Whole)
+            .drift_of_rows(caller, project, &rows, &all, &observed, Share::Whole)
             .await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
-        if !self.idle_rows(clearance, id).await?.iter().map(revision).eq(revisions) {
+        if !self.idle_rows(caller, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
             return Err(ControlError::new(ErrorCode::OperationInProgress, message));
         }
@@ -279,13 +279,7 @@ impl DriftReports {
         let shown = resources.iter_mut().chain(&mut computed).collect();
         self.pipeline
             .observer
-            .conceal_pasted(
-                clearance,
-                project,
-                id,
-                shown,
-                SecretSources::StateAndProviders(clearance, &observed),
-            )
+            .conceal_pasted(caller, project, id, shown, SecretSources::StateAndProviders(caller, &observed))
             .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
@@ -295,7 +289,7 @@ impl DriftReports {
             && let Some(record) = known_stack(&self.services, project, name).await?.record
         {
             let changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
-            behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(clearance, project)));
+            behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(caller, project)));
             source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);
         }
         let checked = observed.len();

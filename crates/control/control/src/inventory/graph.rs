@@ -108,7 +108,7 @@ impl FormaGraphs {
     ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let clearance = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
+            let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_project_exists(&self.services, &project).await?;
             let mut desired = desired(
                 forma,
@@ -119,7 +119,7 @@ impl FormaGraphs {
                     catalog: &*self.services.catalog,
                 },
             );
-            clearance
+            caller
                 .authorise_declared(&desired, &self.services.reader.rows(&target_stack(&project)).await?)
                 .await?;
             // No object is read, so an imported resource is drawn like a new one.
@@ -133,7 +133,7 @@ impl FormaGraphs {
                 Ok(planning) => return Ok(graph(&planning.plan)),
                 Err(error) => error,
             };
-            Err(self.planner.with_stack_hints(&clearance, &input, error).await)
+            Err(self.planner.with_stack_hints(&caller, &input, error).await)
         })
     }
 

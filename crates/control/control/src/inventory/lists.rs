@@ -348,7 +348,7 @@ impl Inventory {
                 if closed.contains(row.label.as_str()) {
                     continue;
                 }
-                let target = TargetView::of(&object.sent);
+                let target = TargetView::new(&object.sent);
                 targets.push(InventoryTarget {
                     label: row.label.to_string(),
                     namespace: target.namespace().unwrap_or_default().to_owned(),

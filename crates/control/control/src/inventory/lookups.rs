@@ -11,7 +11,7 @@ use formwork_commands::records::lookups::recorded_answers;
 use formwork_commands::records::stacks::root_states::find_imported_root;
 use formwork_commands::template::FormationViews;
 use formwork_core_model::ProjectId;
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{ImportedRoot, Lookup, LookupKind, StateQuestion};
 use formwork_iam::Srn;
@@ -55,16 +55,16 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
-            let clearance =
+            let caller =
                 &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Plan).await?;
             check_project_exists(&self.services, &project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::serves_sources(&request.name) => {
-                    self.data.read_capabilities(clearance, &project, request).await
+                    self.data.read_capabilities(caller, &project, request).await
                 }
-                LookupKind::Data => self.data.read_data(clearance, &project, request).await,
-                LookupKind::Stack => read_outputs(&self.services, clearance, &project, request).await,
-                LookupKind::Formation => self.read_formation(clearance, &project, request).await,
+                LookupKind::Data => self.data.read_data(caller, &project, request).await,
+                LookupKind::Stack => read_outputs(&self.services, caller, &project, request).await,
+                LookupKind::Formation => self.read_formation(caller, &project, request).await,
             }
         })
     }
@@ -81,32 +81,30 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
-            let clearance =
+            let caller =
                 &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Destroy).await?;
             let question = match request.kind {
                 LookupKind::Data => self.data.data_question(&project, request)?.asked,
-                LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,
+                LookupKind::Stack | LookupKind::Formation => WantedOutputs::from_request(request)?.asked,
             };
             match request.kind {
                 LookupKind::Data => {
-                    clearance
+                    caller
                         .authorise(question.target.iter().cloned().map(Effect::UseTarget).collect())
                         .await?;
                 }
-                LookupKind::Stack => clearance.authorise(Effect::Refer(request.name.clone()).into()).await?,
+                LookupKind::Stack => caller.authorise(Effect::Refer(request.name.clone()).into()).await?,
                 LookupKind::Formation => {
                     // A formation that is gone has no id to ask about.
                     let any = Srn::unknown(&project, FORMATION_SRN_TYPE);
-                    if !authorise::may(
-                        clearance,
-                        &AccessRequest::new("formations:GetFormation", &project, any),
-                    ) && self.formations.find(clearance, Some(&project), &request.name).await?.is_none()
+                    if !authorise::may(caller, &AccessRequest::new("formations:GetFormation", &project, any))
+                        && self.formations.find(caller, Some(&project), &request.name).await?.is_none()
                     {
                         return Ok(Vec::new());
                     }
                 }
             }
-            recorded_answers(&self.services, clearance, &project, &question).await
+            recorded_answers(&self.services, caller, &project, &question).await
         })
     }
 
@@ -125,20 +123,20 @@ impl Lookups {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let purpose = if is_destroy { Purpose::Destroy } else { Purpose::Plan };
-            let clearance = self.pipeline.authoriser.authorise_lookup(principal, &project, purpose).await?;
-            find_imported_root(&self.services, &clearance, &project, question).await
+            let caller = self.pipeline.authoriser.authorise_lookup(principal, &project, purpose).await?;
+            find_imported_root(&self.services, &caller, &project, question).await
         })
     }
 
     /// Answers a lookup of a formation's outputs. Fails unless its last deploy has succeeded.
     async fn read_formation(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
-        let wanted = WantedOutputs::of(request)?;
-        let Some(formation) = self.formations.find(clearance, Some(project), &request.name).await? else {
+        let wanted = WantedOutputs::from_request(request)?;
+        let Some(formation) = self.formations.find(caller, Some(project), &request.name).await? else {
             let why = "there is no such formation, or you may not read it";
             return Err(too_early(&wanted.asked, why, "deploy the formation first"));
         };

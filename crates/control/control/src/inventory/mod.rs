@@ -3,20 +3,20 @@
 mod drift;
 mod extract;
 mod graph;
+mod instance_metrics;
 mod lists;
 mod lookups;
 mod stats;
-mod vitals;
 
 pub use drift::{DriftReports, FormationDrift, ProjectDrift, StackDrift};
 pub use extract::{
     ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, TerraformObject,
 };
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode};
+pub use instance_metrics::{InstanceMetrics, Monitoring};
 pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
 pub use lookups::Lookups;
 pub use stats::Stats;
-pub use vitals::{Monitoring, Vitals};
 
 use formwork_access::authorise;
 use formwork_background::health::HealthMonitor;

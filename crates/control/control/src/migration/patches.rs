@@ -16,7 +16,7 @@ pub(super) fn mark_added_objects(tables: &mut dyn Tables, stack: &StackId) -> St
     for mut row in tables.rows(stack)? {
         if row.is_live() && added.contains(&(row.type_name.clone(), row.label.clone())) {
             let mut metadata = row.declared_metadata().clone();
-            let mut mark = PatchMark::of(&metadata).unwrap_or_default();
+            let mut mark = PatchMark::from_metadata(&metadata).unwrap_or_default();
             mark.is_created = true;
             mark.write_to(&mut metadata);
             row.declare_metadata(metadata);
@@ -38,7 +38,7 @@ fn added_without_mark(tables: &mut dyn Tables, stack: &StackId) -> StoreResult<B
         }
         for step in &plan.steps {
             let is_new = step.action == Action::Create && step.row.existing().is_none();
-            if is_new && step.stack == *stack && PatchMark::of(&step.metadata).is_none() {
+            if is_new && step.stack == *stack && PatchMark::from_metadata(&step.metadata).is_none() {
                 added.insert((step.type_name.clone(), step.label.clone()));
             }
         }

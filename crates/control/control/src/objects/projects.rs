@@ -86,7 +86,7 @@ impl Projects {
         Box::pin(async move {
             if principal.is_unlimited() && principal.scope.is_none() {
                 let page = self.services.reader.objects(&all(limit, offset)).await?;
-                let items = page.items.into_iter().map(Project::of).collect::<Result<_, _>>()?;
+                let items = page.items.into_iter().map(Project::from_object).collect::<Result<_, _>>()?;
                 return Ok(Page { items, total: page.total });
             }
             let candidates = match &principal.scope {
@@ -101,7 +101,9 @@ impl Projects {
             let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
             let mut items = Vec::new();
             for id in seen.iter().skip(offset).take(limit) {
-                items.extend(self.services.reader.object(id.as_str()).await?.map(Project::of).transpose()?);
+                items.extend(
+                    self.services.reader.object(id.as_str()).await?.map(Project::from_object).transpose()?,
+                );
             }
             Ok(Page { items, total: seen.len() })
         })
@@ -280,7 +282,7 @@ impl Projects {
 pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, ControlError> {
     let key = UniqueKey { key: "name".to_owned(), value: DEFAULT.to_owned() };
     if let Some(found) = store.reader().find_object(None, TYPE, &key).await? {
-        return Project::of(found);
+        return Project::from_object(found);
     }
     match insert_project(store, named(DEFAULT), None).await {
         // Another process created it concurrently.
@@ -288,7 +290,7 @@ pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, Contro
             .reader()
             .find_object(None, TYPE, &key)
             .await?
-            .map_or_else(|| Err(ControlError::not_found("Project", DEFAULT)), Project::of),
+            .map_or_else(|| Err(ControlError::not_found("Project", DEFAULT)), Project::from_object),
         created => created,
     }
 }
@@ -306,7 +308,7 @@ async fn insert_project(
     });
     store.domain(None, None, job).await?;
     let created = store.reader().object(&id).await?;
-    created.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
+    created.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::from_object)
 }
 
 /// Fails if a project has any object of a type.

@@ -528,7 +528,7 @@ impl Resources {
 
     /// The actions and resource names of a type.
     pub(crate) fn access(&self, type_name: &TypeName) -> Result<Access, ControlError> {
-        Access::of(&self.services.catalog, type_name)
+        Access::from_type(&self.services.catalog, type_name)
     }
 }
 

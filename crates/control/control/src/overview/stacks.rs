@@ -92,7 +92,9 @@ impl StackStatus {
     /// Whether a last operation gives a stack this status; `None` if that does not depend on operations.
     fn follows_from(self, last: Option<&OperationRecord>) -> Option<bool> {
         match self {
-            Self::Failed => Some(last.is_some_and(|last| CommandState::of(last) == CommandState::Failed)),
+            Self::Failed => {
+                Some(last.is_some_and(|last| CommandState::from_record(last) == CommandState::Failed))
+            }
             Self::Running => Some(last.is_some_and(|last| !last.status.is_final())),
             Self::Drifted | Self::Behind => None,
         }

@@ -86,7 +86,7 @@ impl Rules {
             let mut spent = Duration::ZERO;
             replay.warnings = self.pipeline.rules.check_names(name, &*rule).await;
             let known = self.pipeline.rules.known_types();
-            let mut circumstances = self.pipeline.rules.circumstances(&project).await?;
+            let mut rule_context = self.pipeline.rules.rule_context(&project).await?;
             let mut scan = Scan::default();
             loop {
                 let batch = self.services.reader.latest_operations(&project, before, BATCH).await?;
@@ -104,12 +104,12 @@ impl Rules {
                             // A rule can quote any value in its message.
                             conceal_plan(&self.services, &mut scan, &record, &mut plan).await?;
                             let about = self.provenance(&record).await?;
-                            circumstances.selected_environment = about.report.environment;
-                            circumstances.is_emergency = about.emergency.is_some();
+                            rule_context.selected_environment = about.report.environment;
+                            rule_context.is_emergency = about.emergency.is_some();
                             let (changes, diagnostics) = self
                                 .pipeline
                                 .rules
-                                .replay_rule(name, &*rule, &known, &plan, &circumstances)
+                                .replay_rule(name, &*rule, &known, &plan, &rule_context)
                                 .await;
                             replay.add(&record, changes, diagnostics);
                         }

@@ -155,7 +155,7 @@ struct Scene {
 }
 
 impl Scene {
-    async fn of(case: &Case) -> Self {
+    async fn from_case(case: &Case) -> Self {
         let cloud = Cloud { on_scope: Some(Box::new(|_| Ok(Scope::new("one")))), ..Cloud::default() };
         let world = World::with(cloud, forma("db", 2)).await;
         let control = &world.control;
@@ -353,7 +353,7 @@ fn in_full(error: &ControlError) -> Json {
 
 /// Plays a case, and names how it ended.
 async fn play(case: &Case) -> &'static str {
-    let scene = Scene::of(case).await;
+    let scene = Scene::from_case(case).await;
     let previewed = scene.preview(case).await;
     let submitted = scene.submit(case).await;
     let ran = scene.run(case).await;
@@ -448,7 +448,7 @@ fn plain(command: Command) -> Case {
 async fn the_review_of_a_takeover_names_every_guarded_stack_at_the_target() {
     let change = plain(Command::Apply { stack: "web", value: "other" });
     let case = Case { guarded: vec!["web", "db"], leads_elsewhere: true, take_over: true, ..change };
-    let scene = Scene::of(&case).await;
+    let scene = Scene::from_case(&case).await;
     let review = scene.submit(&case).await.unwrap();
     assert_eq!(review.stacks, ["db", "web"]);
     scene.approve_and_apply(&review).await;
@@ -458,7 +458,7 @@ async fn the_review_of_a_takeover_names_every_guarded_stack_at_the_target() {
 async fn a_takeover_without_another_change_can_be_reviewed() {
     let unchanged = plain(Command::Apply { stack: "web", value: "declared" });
     let case = Case { guarded: vec!["db"], leads_elsewhere: true, take_over: true, ..unchanged.clone() };
-    let scene = Scene::of(&case).await;
+    let scene = Scene::from_case(&case).await;
     scene.approve_and_apply(&scene.submit(&case).await.unwrap()).await;
     assert!(!scene.preview(&unchanged).await.unwrap().changes_anything, "the new place is recorded");
 }
@@ -466,7 +466,7 @@ async fn a_takeover_without_another_change_can_be_reviewed() {
 #[tokio::test(start_paused = true)]
 async fn a_review_that_could_never_be_applied_is_refused_at_its_submission() {
     let destroy = plain(Command::Destroy("db"));
-    let scene = Scene::of(&destroy).await;
+    let scene = Scene::from_case(&destroy).await;
     assert_eq!(scene.submit(&destroy).await.unwrap_err().code, ErrorCode::StillReferenced);
 
     let plan = planning(None, "other", RequestOptions::default());

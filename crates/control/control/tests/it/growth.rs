@@ -21,7 +21,7 @@ struct Estate {
 
 impl Estate {
     /// Every third of the other stacks requires approval.
-    async fn of(others: usize) -> Self {
+    async fn with_others(others: usize) -> Self {
         let clock = Arc::new(Paused(Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let on_scope = Box::new(|config: &Json| Ok(Scope::new(as_text(&config["Zone"]))));
@@ -95,7 +95,7 @@ impl Estate {
 
 #[tokio::test(start_paused = true)]
 async fn the_reads_of_one_stack_do_not_grow_with_the_others() {
-    let (small, large) = (Estate::of(3).await, Estate::of(30).await);
+    let (small, large) = (Estate::with_others(3).await, Estate::with_others(30).await);
     let few = Box::pin(small.costs()).await;
     let many = Box::pin(large.costs()).await;
     for ((work, few), (_, many)) in few.into_iter().zip(many) {
@@ -108,7 +108,7 @@ async fn the_reads_of_one_stack_do_not_grow_with_the_others() {
 async fn a_further_target_adds_the_same_to_a_discovery_among_few_stacks_or_many() {
     let mut added = Vec::new();
     for others in [3, 30] {
-        let estate = Estate::of(others).await;
+        let estate = Estate::with_others(others).await;
         // The first discovery records the health of each target.
         estate.world.discover().await;
         let before = estate.cost(estate.world.discover()).await;

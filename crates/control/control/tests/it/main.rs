@@ -25,7 +25,7 @@ mod marking;
 mod migrated_secrets;
 mod misspelt_stacks;
 mod modules;
-mod namesakes;
+mod name_conflicts;
 mod neighbours;
 mod one_owner;
 mod opinions;

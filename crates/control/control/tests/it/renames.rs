@@ -28,7 +28,7 @@ fn with_variables(world: &World, document: Json, variables: &[(&str, &str)]) -> 
     let mut forma = wire::from_json(document, &world.project).unwrap();
     let given: BTreeMap<_, _> =
         variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    forma.inputs = Some(SourceInputs::of(&forma, &given));
+    forma.inputs = Some(SourceInputs::from_forma(&forma, &given));
     let options = from_file("main.pkl");
     ApplyForma { options, ..World::reconciling(forma) }
 }

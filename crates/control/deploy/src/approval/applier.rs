@@ -87,7 +87,7 @@ impl Approvals {
         }
 
         let subject = Arc::make_mut(&mut applier.subject);
-        let resource = |type_name: &str, name: &str| SrnPattern::of(project.as_str(), type_name, name);
+        let resource = |type_name: &str, name: &str| SrnPattern::new(project.as_str(), type_name, name);
         let mut names = doc.stacks.clone();
         names.extend(doc.affected.iter().cloned());
         names.extend(

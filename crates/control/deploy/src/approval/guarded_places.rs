@@ -219,7 +219,7 @@ impl Approvals {
     /// The address is still compared.
     fn place_of(&self, target: &Row, record: Option<ScopeRecord>) -> Place {
         let Some(object) = &target.current else { return Place::default() };
-        let mut place = Place::of(&Config::stored(&object.sent), self.services.catalog.hints());
+        let mut place = Place::from_target(&Config::stored(&object.sent), self.services.catalog.hints());
         place.scope =
             record.and_then(|record| record.resolve_pending(target).scope).map(|scope| scope.to_string());
         place

@@ -17,7 +17,7 @@ pub(crate) fn leads_to(place: &Place, guarded: &Place, catalog: &TypeCatalog) ->
 
 /// Whether some object of a place could be at the guarded one, or on the way to it.
 pub(crate) fn overlaps(place: &Place, guarded: &Place, catalog: &TypeCatalog) -> bool {
-    let [own, theirs] = [place, guarded].map(|place| Roots::of(place, catalog.hints()));
+    let [own, theirs] = [place, guarded].map(|place| Roots::from_place(place, catalog.hints()));
     // One of our roots is inside theirs, or the path to theirs passes through ours.
     let meets = |theirs: &Root<'_>| {
         own.has_unknown

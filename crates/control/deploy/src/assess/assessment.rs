@@ -4,7 +4,7 @@
 
 use crate::approval::AppliedReview;
 use crate::assess::emergency::Emergency;
-use crate::assess::guards::reviewed_objects::ObjectMarks;
+use crate::assess::guards::reviewed_objects::ObjectFingerprints;
 use crate::authorise::DeniedAction;
 use crate::authorise::host::UncheckedTargets;
 use crate::describe::changes::PlanChange;
@@ -101,7 +101,7 @@ pub struct Assessment {
     /// The actions that the caller of a preview is not permitted to perform.
     pub(crate) unauthorized: Vec<DeniedAction>,
     /// For a review: the state of the objects that it depends on.
-    pub(crate) object_marks: ObjectMarks,
+    pub(crate) object_fingerprints: ObjectFingerprints,
     /// How many rules have checked how many changes, if there are rules.
     pub(crate) rule_checks: Option<crate::assess::rules::RuleChecks>,
     /// The stacks outside the plan that use a value which it changes.
@@ -177,11 +177,11 @@ impl Assessment {
         self.refusals.iter().any(|refusal| refusal.error.code == code)
     }
 
-    /// Whether an earlier guard has found an obstacle that a rehearsal may run into again.
+    /// Whether an earlier guard has found an obstacle that a dry run may run into again.
     pub(crate) fn has_failing_step(&self) -> bool {
         self.refusals.iter().any(|refusal| match refusal.kind {
             RefusalKind::Invalid | RefusalKind::Blocked => true,
-            // A rehearsal calls no plugin.
+            // A dry run calls no plugin.
             RefusalKind::Foreseen => refusal.error.code != ErrorCode::PluginUnavailable,
             RefusalKind::Rejected | RefusalKind::NeedsFlag | RefusalKind::NeedsApproval => false,
         })

@@ -98,8 +98,8 @@ impl ResourceChange {
 
 impl RootChange {
     /// The change that a step makes to a row; `None` unless it updates a root with known code.
-    fn of(context: &GuardContext<'_>, step: &Step, row: &Row) -> Option<Self> {
-        let code = CodeEdits::of(context.prepared.findings.code_change(step)?);
+    fn from_step(context: &GuardContext<'_>, step: &Step, row: &Row) -> Option<Self> {
+        let code = CodeEdits::from_change(context.prepared.findings.code_change(step)?);
         let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) else { return None };
         let object = row.current.as_ref()?;
         let objects = GroupChanges::decode(step).objects;
@@ -156,7 +156,7 @@ pub fn updated_addresses(step: &Step) -> Option<BTreeSet<String>> {
 }
 
 impl ResourceChanges {
-    pub(crate) async fn of(context: &GuardContext<'_>) -> Result<Self, ControlError> {
+    pub(crate) async fn from_context(context: &GuardContext<'_>) -> Result<Self, ControlError> {
         let GuardContext { plan, prepared, assessor, .. } = *context;
         let rows: BTreeMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let places = places_of_targets(context).await?;
@@ -177,8 +177,8 @@ impl ResourceChanges {
             let mut origins = Vec::new();
             for step in &steps {
                 // The call of a module pins no version of its providers.
-                let versions =
-                    GroupChanges::of(plan, step).map(|_| assessor.services.catalog.provider_versions());
+                let versions = GroupChanges::from_step(plan, step)
+                    .map(|_| assessor.services.catalog.provider_versions());
                 let references: BTreeSet<&RowRef> = step.references.iter().collect();
                 effects.push(json!([
                     effect(plan, step),
@@ -199,7 +199,7 @@ impl ResourceChanges {
             }
             let place: Json = steps.iter().map(|step| json!(places.get(target_of(step)))).collect();
             let only_row = row_of(&first.row).filter(|_| steps.len() == 1);
-            let root = only_row.and_then(|row| RootChange::of(context, first, row));
+            let root = only_row.and_then(|row| RootChange::from_step(context, first, row));
             if let Some(row) = only_row.filter(|_| root.is_some()) {
                 changes.root_objects.insert(row.id.clone(), updated_addresses(first).unwrap_or_default());
             }

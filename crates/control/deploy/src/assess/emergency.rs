@@ -49,7 +49,7 @@ impl Emergency {
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        let principal: &Principal = context.clearance;
+        let principal: &Principal = context.caller;
         let project = &context.plan.project;
         if may_skip_approval(principal, project, self.stacks.iter()) {
             let message = format!(

@@ -71,7 +71,7 @@ impl LockChecker {
         plan: &Plan,
         rows: &[Row],
     ) -> Result<Option<LeaseHolder>, ControlError> {
-        Ok(self.services.reader.blocker(&Locks::of(plan, rows).wanted).await?)
+        Ok(self.services.reader.blocker(&Locks::from_plan(plan, rows).wanted).await?)
     }
 
     /// Whether the caller's command would resume an interrupted operation before it starts its own.
@@ -92,7 +92,7 @@ impl LockChecker {
     pub(crate) async fn held(&self, principal: &Principal, holder: &LeaseHolder) -> ControlError {
         // A damaged record must not hide the lock.
         let record = self.services.reader.operation(&holder.operation).await.ok().flatten();
-        let LockedItem { sentence, stack, lock } = LockedItem::of(holder, record.as_ref());
+        let LockedItem { sentence, stack, lock } = LockedItem::from_holder(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
         let is_gone = self.engine.is_gone(holder);
         // A caller who may not know of the operation gets no details. Without a record, only a full admin gets them.
@@ -172,7 +172,7 @@ struct LockedItem {
 
 impl LockedItem {
     /// Describes the item that a lease locks. `record` is the holder's operation, which supplies the stack's name.
-    fn of(holder: &LeaseHolder, record: Option<&OperationRecord>) -> Self {
+    fn from_holder(holder: &LeaseHolder, record: Option<&OperationRecord>) -> Self {
         let (kind, name, state, stack) = match Lock::of_lease(&holder.stack) {
             Lock::Target { project, label, access } => {
                 let state = match access {

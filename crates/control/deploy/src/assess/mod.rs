@@ -6,11 +6,11 @@
 pub mod assessment;
 mod code_edits;
 pub mod comparison;
+mod dry_run;
 pub(crate) mod emergency;
 pub mod guards;
 pub(crate) mod locks;
 pub mod overwrite;
-mod rehearsal;
 pub mod rules;
 pub mod saved_plan;
 mod shown_drift;
@@ -22,7 +22,7 @@ use crate::assess::locks::LockChecker;
 use crate::assess::overwrite::{Overwrite, find_overwrites};
 use crate::assess::rules::{RuleChecks, RuleRunner};
 use crate::authorise::host::HostChecker;
-use crate::authorise::{Clearance, DeniedAction};
+use crate::authorise::{AuthorisedCaller, DeniedAction};
 use crate::describe::Describer;
 use crate::describe::changes::PlanChange;
 use crate::locate::Locator;
@@ -54,7 +54,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy)]
 pub struct AssessRequest<'a> {
     /// The caller.
-    pub clearance: &'a Clearance,
+    pub caller: &'a AuthorisedCaller,
     pub options: &'a RequestOptions,
     pub intent: Intent,
 }
@@ -132,7 +132,7 @@ pub struct GuardContext<'a> {
     /// The plan with the rows and observations that it was made from.
     pub prepared: &'a PreparedPlan,
     /// The caller.
-    pub clearance: &'a Clearance,
+    pub caller: &'a AuthorisedCaller,
     pub options: &'a RequestOptions,
     /// A guard should find the same for every intent: the kind of a refusal decides which requests it stops.
     pub intent: Intent,
@@ -162,7 +162,7 @@ pub struct ShownPlan {
     /// Whether one of them is about the plan itself.
     pub is_rejected: bool,
     pub stacks: AffectedStacks,
-    pub object_marks: guards::reviewed_objects::ObjectMarks,
+    pub object_fingerprints: guards::reviewed_objects::ObjectFingerprints,
     pub refresh: Option<RefreshReport>,
     pub rule_checks: Option<RuleChecks>,
     /// The stacks outside it that use a value which it changes.
@@ -187,7 +187,7 @@ pub struct SavedFindings {
 
 impl SavedFindings {
     /// Takes the refusals and warnings that a preview would show.
-    fn of(mut assessment: Assessment) -> Self {
+    fn from_assessment(mut assessment: Assessment) -> Self {
         Self {
             refusals: assessment.take_listed_refusals(),
             warnings: assessment.warnings(Intent::Preview).cloned().collect(),
@@ -228,8 +228,8 @@ impl Assessor {
         Box::pin(async move {
             let _stage = Stage::for_plan("assess", &prepared.plan);
             log::changes(&prepared.plan);
-            self.observe_unsettled(request.clearance, &mut prepared).await?;
-            self.load_stack_secrets(request.clearance, &mut prepared).await?;
+            self.observe_unsettled(request.caller, &mut prepared).await?;
+            self.load_stack_secrets(request.caller, &mut prepared).await?;
             let assessment = guards::run(&self.context(&prepared, request, front_end), |_| true).await?;
             Ok(AssessedPlan { prepared, request, assessment })
         })
@@ -248,7 +248,7 @@ impl Assessor {
         let front_end = FrontEndWarnings(Vec::new());
         let context = self.context(prepared, request, &front_end);
         let assessment = guards::run(&context, |guard| guard.is_repeated_for(request.options)).await?;
-        Ok(SavedFindings::of(assessment))
+        Ok(SavedFindings::from_assessment(assessment))
     }
 
     /// Checks a saved plan against the stored plan rules and those of the request, which may be newer than the plan.
@@ -264,7 +264,7 @@ impl Assessor {
         let mut assessment = Assessment::default();
         let is_emergency = guards::rules::is_emergency(self, caller, &prepared.plan, options).await?;
         guards::rules::record(self.rules.judge(prepared, options, is_emergency).await?, &mut assessment);
-        Ok(SavedFindings::of(assessment))
+        Ok(SavedFindings::from_assessment(assessment))
     }
 
     fn context<'a>(
@@ -273,8 +273,8 @@ impl Assessor {
         request: AssessRequest<'a>,
         front_end: &'a dyn FrontEndChecks,
     ) -> GuardContext<'a> {
-        let AssessRequest { clearance, options, intent } = request;
-        GuardContext { plan: &prepared.plan, prepared, clearance, options, intent, assessor: self, front_end }
+        let AssessRequest { caller, options, intent } = request;
+        GuardContext { plan: &prepared.plan, prepared, caller, options, intent, assessor: self, front_end }
     }
 }
 
@@ -291,7 +291,7 @@ impl AssessedPlan<'_> {
         let Self { mut prepared, request, mut assessment } = self;
         let shown = ShownPlan::take(&prepared, &mut assessment, request.intent);
         // A saved plan cannot be given `--force` again.
-        prepared.handover.overwrites = assessment.facts.overwrites;
+        prepared.attachments.overwrites = assessment.facts.overwrites;
         Preview { shown, prepared, places: assessment.facts.places }
     }
 
@@ -349,7 +349,7 @@ impl ShownPlan {
             refusals,
             is_rejected,
             stacks: std::mem::take(&mut assessment.stacks),
-            object_marks: std::mem::take(&mut assessment.object_marks),
+            object_fingerprints: std::mem::take(&mut assessment.object_fingerprints),
             users: std::mem::take(&mut assessment.users),
             refresh: prepared.refresh.clone(),
             rule_checks: assessment.rule_checks,

@@ -11,7 +11,7 @@ use crate::shared::history::Notes;
 use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack, latest_confirmations};
 use crate::shared::request::options::{RequestOptions, SavedAt};
 use formwork_core_model::{
-    ErrorCode, Handover, Json, Observation, Plan, PlanHash, ProjectId, Row, RowId, RowRef, RowState,
+    ErrorCode, Json, Observation, Plan, PlanAttachments, PlanHash, ProjectId, Row, RowId, RowRef, RowState,
     SecretSlots, StackId, Timestamp, is_target_stack,
 };
 use formwork_engine::versions::SavedVersions;
@@ -88,7 +88,7 @@ impl Assessor {
         let PreparedPlan {
             plan,
             secrets,
-            handover,
+            attachments,
             rows,
             observed,
             refresh,
@@ -152,7 +152,7 @@ impl Assessor {
             notes,
             target_consent,
         };
-        Ok((shown, inputs, handover.stored_with(&secrets)))
+        Ok((shown, inputs, attachments.stored_with(&secrets)))
     }
 
     /// Makes the request use the versions of providers that a plan was made with. One of an earlier release has only the
@@ -235,7 +235,7 @@ impl SavedInputs {
         rows: Vec<Row>,
     ) -> PreparedPlan {
         PreparedPlan {
-            handover: Handover::take_from(&mut secrets),
+            attachments: PlanAttachments::take_from(&mut secrets),
             secrets,
             known_places: self.places.into(),
             saved_provider_versions: Some(self.provider_versions),

@@ -5,7 +5,7 @@
 use super::Assessor;
 use super::overwrite::patches::{kept_in, missing_in};
 use super::overwrite::{Overwrite, find_overwrites};
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::describe::changes::PlanChange;
 use crate::observe::drift::{DriftChange, DriftFound};
 use crate::observe::pasted::texts::has_ignored_text;
@@ -20,7 +20,7 @@ impl Assessor {
     /// Gives a plan the secrets that its drift may contain.
     pub(super) async fn load_stack_secrets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         if prepared.is_unattended && prepared.plan.is_no_op() {
@@ -36,12 +36,12 @@ impl Assessor {
         let sources = if stacks.is_empty() {
             SecretSources::StateAndReads(reads)
         } else {
-            SecretSources::StateAndProviders(clearance, reads)
+            SecretSources::StateAndProviders(caller, reads)
         };
         stacks.extend(prepared.rows.iter().filter(|row| has_ignored_text(row)).map(|row| row.stack.clone()));
         let project = &prepared.plan.project;
         let mut secrets =
-            self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
+            self.observer.stack_secrets(caller, project, &prepared.rows, &stacks, sources).await;
         secrets.add_remains(&prepared.rows, &prepared.remains, reads);
         prepared.stack_secrets = secrets;
         Ok(())

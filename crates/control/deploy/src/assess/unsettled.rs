@@ -1,7 +1,7 @@
 //! Reads the groups whose rows may not list all of their objects, before the guards judge their deletion.
 
 use super::Assessor;
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{Action, Certainty, Row, RowRef, Step};
 use formwork_services::error::ControlError;
@@ -10,7 +10,7 @@ impl Assessor {
     /// Reads the groups that the plan deletes after an unsuccessful run, so that the guards see all of their objects.
     pub(crate) async fn observe_unsettled(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         let unsettled = unsettled(prepared);
@@ -18,9 +18,8 @@ impl Assessor {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        clearance.authorise_plan(&prepared.plan, &prepared.rows).await?;
-        let seen =
-            self.observer.observe(clearance, &prepared.plan.project, &unsettled, &prepared.rows).await?;
+        caller.authorise_plan(&prepared.plan, &prepared.rows).await?;
+        let seen = self.observer.observe(caller, &prepared.plan.project, &unsettled, &prepared.rows).await?;
         prepared.observed.extend(seen);
         Ok(())
     }

@@ -47,20 +47,20 @@ impl Connection {
         let convert = |leaf: &_| {
             if is_secret(leaf) { Tree::Leaf(Opaque::Secret(None)) } else { Tree::Plain(UNRESOLVED.into()) }
         };
-        Self::of(&Config::converted(properties, convert), catalog)
+        Self::from_target(&Config::converted(properties, convert), catalog)
     }
 
     /// The connection that a plan gives a target. Nothing compares it during the run, so an unknown value may be any.
     pub(super) fn planned(properties: &Planned, catalog: &dyn Catalog) -> Self {
-        Self::of(&Config::planned(properties), catalog)
+        Self::from_target(&Config::planned(properties), catalog)
     }
 
     /// The connection of a stored target.
     pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
-        Self::of(&Config::stored(properties), catalog)
+        Self::from_target(&Config::stored(properties), catalog)
     }
 
-    fn of(target: &Config, catalog: &dyn Catalog) -> Self {
+    fn from_target(target: &Config, catalog: &dyn Catalog) -> Self {
         let namespace = target.text(&[PLUGIN_NAMESPACE]).unwrap_or_default().to_ascii_uppercase();
         // A root configures its own providers, so its target has no address. Only its label identifies it.
         let is_root = target.at(&[CONFIG, "Targets"]) == Tree::empty_object();

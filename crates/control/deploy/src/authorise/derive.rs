@@ -7,7 +7,7 @@ use super::address::{Connection, has_leaf};
 use super::list::{Effect, Effects, each_ref};
 use super::targets::configures;
 use crate::authorise::EffectAuthoriser;
-use crate::shared::stand_ins::is_stand_in;
+use crate::shared::provisional_rows::is_provisional;
 use crate::shared::targets::is_target_named;
 use crate::shared::targets::replacement::changed_keys;
 use formwork_core_model::target::CONFIG;
@@ -23,7 +23,7 @@ impl EffectAuthoriser {
     /// The effects of planning a desired state. `rows` has the stored targets, and the rows that references may name.
     pub(super) fn declared_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SecretPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::from_rows(rows));
         for stack in &desired.stacks {
             let name = &*stack.key.name;
             let is_shared = self.services.conventions.shares_targets(&stack.id);
@@ -65,7 +65,7 @@ impl EffectAuthoriser {
         rows: &[Row],
     ) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SecretPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::from_rows(rows));
         for (stack, value) in outputs {
             let within = self.services.conventions.stack_id(project, stack);
             value.for_each_leaf(&mut |_, leaf| {
@@ -166,7 +166,7 @@ impl EffectAuthoriser {
             plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
         let stacks = names.iter().filter(|(id, _)| is_shared(id) && !is_target_stack(id));
         let mut effects: Effects = stacks.map(|(_, name)| Effect::Stack((*name).to_owned())).collect();
-        let sealed = LazyCell::new(|| SecretPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::from_rows(rows));
         let mut used = BTreeSet::new();
         for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
             if step.is_target() {
@@ -258,7 +258,7 @@ struct SecretPaths<'r> {
 
 impl<'r> SecretPaths<'r> {
     /// Indexes the secrets that providers report, and those that rows store encrypted.
-    fn of(rows: &'r [Row]) -> Self {
+    fn from_rows(rows: &'r [Row]) -> Self {
         let mut all = Self { by_label: BTreeMap::new(), paths: BTreeMap::new() };
         for row in rows {
             let Some(object) = &row.current else { continue };
@@ -294,7 +294,7 @@ impl<'r> SecretPaths<'r> {
 /// The properties of a stack's stored target.
 fn stored_target<'r>(rows: &'r [Row], stack: &StackId, label: &str) -> Option<&'r Stored> {
     let row =
-        rows.iter().find(|row| is_target_named(row, label) && row.stack == *stack && !is_stand_in(row))?;
+        rows.iter().find(|row| is_target_named(row, label) && row.stack == *stack && !is_provisional(row))?;
     Some(&row.current.as_ref()?.sent)
 }
 

@@ -6,7 +6,7 @@
 
 use super::derive::uses_target;
 use super::rules::may_all;
-use super::{Clearance, Effect};
+use super::{AuthorisedCaller, Effect};
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{Plan, ProjectId, Row, StackId, is_target_stack};
 use formwork_services::error::ControlError;
@@ -61,7 +61,7 @@ pub fn forgotten_guest(stack: &StackId) -> ObjectWrite {
     ObjectWrite::Delete { id: record_id(stack) }
 }
 
-impl Clearance {
+impl AuthorisedCaller {
     /// The writes that record at which targets a plan's stacks arrive as guests.
     pub(crate) async fn guest_writes(
         &self,

@@ -4,7 +4,7 @@
 //! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores
 //! it.
 
-use crate::shared::stand_ins::is_stand_in;
+use crate::shared::provisional_rows::is_provisional;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
 use async_trait::async_trait;
@@ -162,7 +162,7 @@ impl HostChecker {
         let refused = targets.iter().find_map(|row| {
             let label = row.label.as_str();
             let properties = sent(row)?;
-            let change = is_stand_in(row).then(|| self.target_change(Config::stored(properties), None));
+            let change = is_provisional(row).then(|| self.target_change(Config::stored(properties), None));
             let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(principal)));
             let namespace = row.as_target().namespace();
             let mut types =

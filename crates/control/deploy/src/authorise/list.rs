@@ -1,7 +1,7 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
 
 use super::address::Connection;
-use super::keeper::TargetOwner;
+use super::owning_credential::TargetOwner;
 use formwork_core_model::{
     Expr, ExprLeaf, Part, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK,
 };
@@ -52,8 +52,8 @@ pub enum Effect {
         /// The stacks that refer to it, apart from its guests.
         users: BTreeSet<String>,
         /// The credential that last changed it, if that is known.
-        #[serde(default)]
-        keeper: Option<TargetOwner>,
+        #[serde(default, rename = "keeper")]
+        owning_credential: Option<TargetOwner>,
         /// Whether it will destroy its stacks.
         destroys: bool,
     },

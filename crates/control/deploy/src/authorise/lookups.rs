@@ -2,7 +2,7 @@
 //! with the same references.
 
 use super::rules::MissingPermission;
-use super::{Clearance, Effect, Effects, Purpose};
+use super::{AuthorisedCaller, Effect, Effects, Purpose};
 use crate::authorise::EffectAuthoriser;
 use formwork_access::stacks::{PLAN, STACK_SRN_TYPE};
 use formwork_core_model::{Desired, ProjectId, Row};
@@ -22,7 +22,7 @@ impl EffectAuthoriser {
         principal: &Principal,
         project: &ProjectId,
         purpose: Purpose,
-    ) -> Result<Clearance, ControlError> {
+    ) -> Result<AuthorisedCaller, ControlError> {
         let any = Srn::unknown(project, STACK_SRN_TYPE);
         let may = |purpose: Purpose| {
             principal.subject.is_allowed_somewhere(purpose.action(), &any, &Context::new())
@@ -33,7 +33,7 @@ impl EffectAuthoriser {
     }
 }
 
-impl Clearance {
+impl AuthorisedCaller {
     /// Authorises reading the data source that `desired` declares in a stack that is never stored.
     pub async fn authorise_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
         let Effects(mut effects) = self.authoriser.declared_effects(desired, rows);

@@ -1,19 +1,19 @@
 //! Authorises the effects of a request: everything that it reads, connects to, changes or schedules.
 //!
 //! `list.rs` names the effects, `derive.rs` finds them in a desired state and in a plan, and `rules.rs` says which
-//! permission each needs. [`Clearance::authorise`] is the one place that checks them.
+//! permission each needs. [`AuthorisedCaller::authorise`] is the one place that checks them.
 //!
 //! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take
-//! a [`Clearance`], which only [`EffectAuthoriser::authorise`] creates. The first guard derives the effects again from
+//! an [`AuthorisedCaller`], which only [`EffectAuthoriser::authorise`] creates. The first guard derives the effects again from
 //! the plan.
 
 mod address;
 mod derive;
 mod guests;
 pub mod host;
-mod keeper;
 mod list;
 mod lookups;
+mod owning_credential;
 mod reach;
 pub mod reviews;
 mod rules;
@@ -21,16 +21,16 @@ mod targets;
 mod visibility;
 
 pub use guests::forgotten_guest;
-pub use keeper::TargetOwner;
 pub use list::{Effect, Effects, each_ref};
+pub use owning_credential::TargetOwner;
 pub use reach::{forgotten_reach, stored_reach};
 pub use rules::Purpose;
-pub use targets::forgotten_keeper;
+pub use targets::forgotten_owning_credential;
 pub(super) use targets::target_owner_writes;
 pub use visibility::HIDDEN_RESOURCE;
 
 use crate::authorise::host::HostChecker;
-use crate::shared::stand_ins::is_stand_in;
+use crate::shared::provisional_rows::is_provisional;
 use formwork_access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use formwork_access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
@@ -53,7 +53,7 @@ use targets::TargetUsage;
 const MAX_LISTED: usize = 20;
 
 /// A caller, with the effects of its request that have been authorised so far. Planning adds more as it finds them.
-pub struct Clearance {
+pub struct AuthorisedCaller {
     principal: Principal,
     project: ProjectId,
     purpose: Purpose,
@@ -75,7 +75,7 @@ pub struct DeniedAction {
     pub action: String,
 }
 
-/// The effects that a [`Clearance`] has authorised so far, and the limits that it found on the way.
+/// The effects that an [`AuthorisedCaller`] has authorised so far, and the limits that it found on the way.
 #[derive(Default)]
 struct CoveredEffects {
     effects: Effects,
@@ -99,7 +99,7 @@ struct AccessVerdict {
     refused: BTreeSet<Effect>,
 }
 
-impl std::ops::Deref for Clearance {
+impl std::ops::Deref for AuthorisedCaller {
     type Target = Principal;
 
     fn deref(&self) -> &Principal {
@@ -107,7 +107,7 @@ impl std::ops::Deref for Clearance {
     }
 }
 
-/// Authorises the effects of a request, and gives it the [`Clearance`] that the other stages need.
+/// Authorises the effects of a request, and gives it the [`AuthorisedCaller`] that the other stages need.
 pub struct EffectAuthoriser {
     pub(crate) services: Arc<Services>,
     pub(crate) host: Arc<HostChecker>,
@@ -118,15 +118,15 @@ impl EffectAuthoriser {
     /// Authorises the effects that a request is known to have from the start.
     ///
     /// # Errors
-    /// As [`Clearance::authorise`].
+    /// As [`AuthorisedCaller::authorise`].
     pub async fn authorise(
         self: &Arc<Self>,
         principal: &Principal,
         project: &ProjectId,
         purpose: Purpose,
         effects: Effects,
-    ) -> Result<Clearance, ControlError> {
-        let clearance = Clearance {
+    ) -> Result<AuthorisedCaller, ControlError> {
+        let caller = AuthorisedCaller {
             principal: principal.clone(),
             project: project.clone(),
             purpose,
@@ -135,12 +135,12 @@ impl EffectAuthoriser {
             covered: Mutex::default(),
             formation_permit: None,
         };
-        clearance.authorise(effects).await?;
-        Ok(clearance)
+        caller.authorise(effects).await?;
+        Ok(caller)
     }
 }
 
-impl Clearance {
+impl AuthorisedCaller {
     /// Authorises more effects.
     ///
     /// # Errors
@@ -216,7 +216,7 @@ impl Clearance {
         self.authorise(effects).await?;
         if connects && !self.may_connect() {
             // The earlier check of host access assumed that nothing connects to the declared targets, so repeat it.
-            let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
+            let stored: Vec<Row> = rows.iter().filter(|row| !is_provisional(row)).cloned().collect();
             self.authoriser.host.check_host_access(self, desired, &stored, &[], true).await?;
         }
         Ok(())

@@ -4,7 +4,7 @@
 //! only to the targets of stacks that the caller could plan. An operation outlasts its request, so it keeps a record of
 //! those stacks.
 
-use super::Clearance;
+use super::AuthorisedCaller;
 use super::rules::may_all;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{APPLY, FORMATION_SRN_TYPE, PLAN, stack_request};
@@ -30,7 +30,7 @@ impl Record for ReachDoc {
     const REMEDY: &'static str = "repeat the request, since the record ends with its operation";
 }
 
-impl Clearance {
+impl AuthorisedCaller {
     /// Keeps the request from reading other stacks, because it acts for a limited caller who is not present.
     pub fn confine(&self) {
         self.covered().is_confined = true;

@@ -4,8 +4,8 @@
 //! Anyone else needs its specific action, such as `targets:UseTarget`. An explicit denial of that action always wins.
 
 use super::address::Connection;
-use super::keeper::TargetOwner;
 use super::list::Effect;
+use super::owning_credential::TargetOwner;
 use super::targets::{SharedTarget, TargetUsage};
 use crate::authorise::reviews::may_apply_own_review;
 use crate::shared::request::Intent;
@@ -187,8 +187,8 @@ impl<'a> EffectChecker<'a> {
                 address,
                 before.as_deref().filter(|before| address.stays_within(before)),
             ),
-            Effect::Policy { label, users, keeper, destroys } => {
-                self.missing_on_policy(label, users, keeper.as_ref(), *destroys)
+            Effect::Policy { label, users, owning_credential, destroys } => {
+                self.missing_on_policy(label, users, owning_credential.as_ref(), *destroys)
             }
             Effect::MoveSecrets(_)
             | Effect::AffectGuests(_)
@@ -248,7 +248,7 @@ impl<'a> EffectChecker<'a> {
         let is_implied = match (users, self.targets.get(label)) {
             (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
             (None, Some(target)) => {
-                target.keeper.as_ref().is_some_and(|owner| owner.matches_caller(self.principal))
+                target.owning_credential.as_ref().is_some_and(|owner| owner.matches_caller(self.principal))
                     || may_all(self.principal, self.project, actions)
             }
             (None, None) => true,
@@ -354,7 +354,7 @@ impl<'a> EffectChecker<'a> {
         self,
         label: &str,
         users: &BTreeSet<String>,
-        keeper: Option<&TargetOwner>,
+        owning_credential: Option<&TargetOwner>,
         destroys: bool,
     ) -> Option<MissingPermission> {
         let actions = self.purpose.actions();
@@ -362,7 +362,7 @@ impl<'a> EffectChecker<'a> {
             self.may_stack(actions, stack) && (!destroys || !self.purpose.changes() || self.may_expire(stack))
         };
         let (is_implied, reason) = if users.is_empty() {
-            let is_own = keeper.is_none_or(|owner| owner.matches_caller(self.principal));
+            let is_own = owning_credential.is_none_or(|owner| owner.matches_caller(self.principal));
             (is_own || may_all(self.principal, self.project, actions), "another credential wrote that policy")
         } else {
             (users.iter().all(may_affect), "that policy acts on stacks that are closed to this credential")

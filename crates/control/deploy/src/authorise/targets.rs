@@ -3,8 +3,8 @@
 
 use super::address::Connection;
 use super::guests::guests_among;
-use super::keeper::TargetOwner;
 use super::list::Effect;
+use super::owning_credential::TargetOwner;
 use crate::authorise::EffectAuthoriser;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::target::{config_path, is_target};
@@ -37,7 +37,7 @@ pub(super) struct TargetUsage {
 pub(super) struct SharedTarget {
     pub(super) address: Connection,
     /// The credential that last configured it. Only looked up if no stack uses it.
-    pub(super) keeper: Option<TargetOwner>,
+    pub(super) owning_credential: Option<TargetOwner>,
 }
 
 impl EffectAuthoriser {
@@ -66,8 +66,8 @@ impl EffectAuthoriser {
         for (label, address) in stored {
             let is_asked = !usage.users.contains_key(&label)
                 && effects.iter().any(|effect| concerns(effect, &label, &address));
-            let keeper = if is_asked { self.target_owner(project, &label).await? } else { None };
-            targets.insert(label, SharedTarget { address, keeper });
+            let owning_credential = if is_asked { self.target_owner(project, &label).await? } else { None };
+            targets.insert(label, SharedTarget { address, owning_credential });
         }
         Ok(targets)
     }
@@ -201,15 +201,15 @@ fn concerns(effect: &Effect, label: &str, stored: &Connection) -> bool {
 pub(crate) fn target_owner_writes(plan: &Plan, principal: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         // Nothing is kept of an earlier record: it describes another credential.
-        let object = TargetOwner::of(principal)
+        let object = TargetOwner::from_principal(principal)
             .new_object(&owner_record_id(&plan.project, step.label.as_str()), Some(&plan.project));
-        [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
+        [forgotten_owning_credential(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
     };
     plan.steps.iter().filter(|step| configures(step)).flat_map(record).collect()
 }
 
 /// The write that deletes a target's record.
-pub fn forgotten_keeper(project: &ProjectId, label: &str) -> ObjectWrite {
+pub fn forgotten_owning_credential(project: &ProjectId, label: &str) -> ObjectWrite {
     ObjectWrite::Delete { id: owner_record_id(project, label) }
 }
 

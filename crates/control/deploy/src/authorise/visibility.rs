@@ -1,7 +1,7 @@
 //! The stacks and targets that a caller may learn about from messages and lists.
 
 use super::rules::may_all;
-use super::{Clearance, Effect, Effects, Purpose};
+use super::{AuthorisedCaller, Effect, Effects, Purpose};
 use crate::authorise::EffectAuthoriser;
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
@@ -32,7 +32,7 @@ impl EffectAuthoriser {
     }
 }
 
-impl Clearance {
+impl AuthorisedCaller {
     /// Whether messages may name the resources of the forma stack with this label.
     pub fn sees_stack(&self, label: &str) -> bool {
         let may = |action| authorise::may(self, &stack_request(action, &self.project, label));

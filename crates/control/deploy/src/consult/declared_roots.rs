@@ -1,8 +1,8 @@
 //! Gives the root modules of a destroy or a drift check the code and the variables that their source has now. Such a command
 //! asks no question that would carry them.
 
-use crate::authorise::Clearance;
-use crate::consult::Consultant;
+use crate::authorise::AuthorisedCaller;
+use crate::consult::ProviderPlanner;
 use crate::import::module_imports::resolved_among;
 use crate::sent_code::CodeUse;
 use formwork_core_model::group::{CallView, is_module_call};
@@ -10,7 +10,7 @@ use formwork_core_model::{Desired, ResourceDesired, Row};
 use formwork_engine::{DeclaredRoot, Requester};
 use formwork_services::error::ControlError;
 
-impl Consultant {
+impl ProviderPlanner {
     /// Makes this request read and destroy the roots among `rows` as `desired` declares them. Their references to `known`
     /// rows get the stored values.
     ///
@@ -18,7 +18,7 @@ impl Consultant {
     /// `FORBIDDEN` if the caller may not run that code.
     pub async fn declare_roots(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         rows: &[&Row],
         known: &[&Row],
@@ -34,14 +34,14 @@ impl Consultant {
             return Ok(());
         }
         let types = roots.iter().map(|(row, target, _)| (&row.type_name, *target)).collect();
-        self.host.check_host_for_modules(clearance, &desired.project, types).await?;
+        self.host.check_host_for_modules(caller, &desired.project, types).await?;
         let uses: Vec<CodeUse<'_>> = roots
             .iter()
             .map(|(row, target, resource)| {
                 CodeUse::of_root(&row.stack, target.as_str(), &resource.properties)
             })
             .collect();
-        self.sent_code.check(Some(&**clearance), &desired.project, &uses).await?;
+        self.sent_code.check(Some(&**caller), &desired.project, &uses).await?;
         for (row, _, resource) in roots {
             let siblings = known.iter().copied().filter(|other| other.stack == row.stack);
             let root = DeclaredRoot::unplanned(resolved_among(&resource.properties, siblings));
@@ -54,10 +54,10 @@ impl Consultant {
 /// Whether a row is the root that a resource declares. Code for another workspace or target would look in another place.
 pub fn is_root_of(row: &Row, resource: &ResourceDesired) -> bool {
     let Some(object) = &row.current else { return false };
-    let workspace = CallView::of(&resource.properties).workspace();
+    let workspace = CallView::new(&resource.properties).workspace();
     row.type_name == resource.type_name
         && (row.label == resource.label || resource.alias.as_ref() == Some(&row.label))
         && resource.target.as_ref() == Some(&object.target.name)
         && workspace.is_some()
-        && CallView::of(&object.sent).sent_workspace().as_deref() == workspace
+        && CallView::new(&object.sent).sent_workspace().as_deref() == workspace
 }

@@ -5,8 +5,8 @@
 //!
 //! Whoever compares a source with a review may repeat the questions of its submission, in the way that they were asked.
 
-use super::{Consultant, Consultation};
-use crate::authorise::{Clearance, each_ref};
+use super::{ProviderPlanCache, ProviderPlanner};
+use crate::authorise::{AuthorisedCaller, each_ref};
 use crate::sent_code::ConfinedCall;
 use crate::shared::request::Asked;
 use crate::shared::targets::adjustment::plans_adjustment;
@@ -38,18 +38,18 @@ pub enum Unapplied {
     Failed(String),
 }
 
-impl Consultant {
+impl ProviderPlanner {
     /// Removes the questions that must be withheld, and marks those that must be confined.
     pub(super) async fn limit_questions(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         request: &PlanRequest<'_>,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
         questions: &mut Vec<Question>,
     ) -> Result<(), ControlError> {
-        if !consultation.opinions.restricted {
+        if !provider_plan_cache.opinions.restricted {
             for question in questions.iter().filter(|question| may_be_limited(request, question)) {
-                consultation.asked.insert(question.key.to_string(), Asked::Freely);
+                provider_plan_cache.asked.insert(question.key.to_string(), Asked::Freely);
             }
             return Ok(());
         }
@@ -58,20 +58,24 @@ impl Consultant {
         // The questions of one round have one configuration for each target.
         let mut permitted: BTreeMap<Unapplied, bool> = BTreeMap::new();
         for mut question in std::mem::take(questions) {
-            let repeated = consultation.repeatable.get(&question.key.to_string()).copied();
+            let repeated = provider_plan_cache.repeatable.get(&question.key.to_string()).copied();
             if repeated == Some(Asked::Freely) {
                 questions.push(question);
                 continue;
             }
             let row = question.properties.row.as_ref().and_then(|id| rows.get(id).copied());
-            if let Some(lender) = question.properties.new_lender(&question.stack, row) {
-                consultation.withhold(request, &question, Unapplied::Secret(lender.label.clone()));
+            if let Some(secret_source) = question.properties.new_secret_source(&question.stack, row) {
+                provider_plan_cache.withhold(
+                    request,
+                    &question,
+                    Unapplied::Secret(secret_source.label.clone()),
+                );
                 continue;
             }
-            // It is still asked, but only its stand-ins could show a replacement.
-            if let Some(lender) = &question.stand_in_lender {
-                let unapplied = Unapplied::Secret(lender.clone());
-                consultation.unasked.entry(unapplied).or_default().insert(question.label.clone());
+            // It is still asked, but only its dummy values could show a replacement.
+            if let Some(secret_source) = &question.dummy_value_secret_source {
+                let unapplied = Unapplied::Secret(secret_source.clone());
+                provider_plan_cache.unasked.entry(unapplied).or_default().insert(question.label.clone());
             }
             let name = &question.target.name;
             let stored = targets.iter().copied().find(|target| {
@@ -81,14 +85,18 @@ impl Consultant {
             let settings =
                 question.target.declared.as_ref().filter(|declared| !only_adjusts(stored, declared));
             let has_new_inputs = request.catalog.kind_of(&question.type_name) == ResourceKind::DataSource
-                && !consultation.has_applied_inputs
+                && !provider_plan_cache.has_applied_inputs
                 && !row.is_some_and(|row| question.repeats_read_of(row));
             // Not even an applied reference takes another stack's secret to the caller's address. A module's code has it anyway.
-            let lender = question.properties.new_lender(&question.stack, None);
-            if let Some(lender) =
-                lender.filter(|_| settings.is_some() && !is_module_call(&question.type_name))
+            let secret_source = question.properties.new_secret_source(&question.stack, None);
+            if let Some(secret_source) =
+                secret_source.filter(|_| settings.is_some() && !is_module_call(&question.type_name))
             {
-                consultation.withhold(request, &question, Unapplied::Secret(lender.label.clone()));
+                provider_plan_cache.withhold(
+                    request,
+                    &question,
+                    Unapplied::Secret(secret_source.label.clone()),
+                );
                 continue;
             }
             let unapplied = match settings {
@@ -106,18 +114,18 @@ impl Consultant {
                 let call = ConfinedCall { desired: request.desired, target: name.as_str(), stored, declared };
                 // Stored credentials go to a new address only for a caller who may change the target.
                 settings.is_none_or(QuestionValue::has_only_stated_secrets)
-                    && self.sent_code.permits(clearance, call).await?
+                    && self.sent_code.permits(caller, call).await?
             };
             permitted.insert(unapplied.clone(), is_permitted);
             if is_permitted || repeated == Some(Asked::Confined) {
-                consultation.asked.insert(question.key.to_string(), Asked::Confined);
+                provider_plan_cache.asked.insert(question.key.to_string(), Asked::Confined);
                 question.is_confined = true;
                 if matches!(unapplied, Unapplied::Settings(_)) {
                     mark_settings(&mut question);
                 }
                 questions.push(question);
             } else {
-                consultation.withhold(request, &question, unapplied);
+                provider_plan_cache.withhold(request, &question, unapplied);
             }
         }
         Ok(())
@@ -127,7 +135,7 @@ impl Consultant {
     pub(super) fn review_confined_answers(
         &self,
         request: &PlanRequest<'_>,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
         questions: &[Question],
     ) {
         for question in questions.iter().filter(|question| question.is_confined) {
@@ -136,11 +144,15 @@ impl Consultant {
             if is_module_call(&question.type_name) || !self.services.registry.can_confine(namespace) {
                 continue;
             }
-            let Some(opinion) = consultation.opinions.answers.get_mut(&question.key) else { continue };
+            let Some(opinion) = provider_plan_cache.opinions.answers.get_mut(&question.key) else { continue };
             let target = &question.target.name;
             if let Some(failure) = opinion.failure.take() {
-                consultation.opinions.answers.remove(&question.key);
-                consultation.withhold(request, question, Unapplied::Failed(explained(&failure, target)));
+                provider_plan_cache.opinions.answers.remove(&question.key);
+                provider_plan_cache.withhold(
+                    request,
+                    question,
+                    Unapplied::Failed(explained(&failure, target)),
+                );
             } else if let Some((_, text)) = opinion.problems.iter_mut().find(|(path, _)| path.is_root()) {
                 *text = explained(text, target);
             }
@@ -148,7 +160,7 @@ impl Consultant {
     }
 }
 
-impl Consultation {
+impl ProviderPlanCache {
     fn withhold(&mut self, request: &PlanRequest<'_>, question: &Question, unapplied: Unapplied) {
         self.opinions.withheld.insert(question.key);
         if decides_action(request, question) {
@@ -156,18 +168,18 @@ impl Consultation {
         }
     }
 
-    /// Drops the outputs that groups have planned with stand-ins, if a caller who may only plan could lead them into another
+    /// Drops the outputs that groups have planned with dummy values, if a caller who may only plan could lead them into another
     /// stack. They may contain real secrets, and any resource can pass them on.
-    pub(super) fn withhold_stand_in_outputs(&mut self, desired: &Desired, questions: &[Question]) {
+    pub(super) fn withhold_dummy_value_outputs(&mut self, desired: &Desired, questions: &[Question]) {
         if !self.opinions.restricted {
             return;
         }
         for question in questions {
             if let Some(opinion) = self.opinions.answers.get_mut(&question.key)
-                && opinion.stand_in_outputs.is_some()
+                && opinion.dummy_value_outputs.is_some()
                 && has_reference_between_stacks(desired)
             {
-                opinion.stand_in_outputs = None;
+                opinion.dummy_value_outputs = None;
                 // The comparison with the review shows whether they matter.
                 if !self.repeatable.contains_key(&question.key.to_string()) {
                     let unapplied = Unapplied::Secret(question.label.clone());
@@ -181,8 +193,8 @@ impl Consultation {
 /// Whether a question has anything for which it could be withheld from another caller.
 fn may_be_limited(request: &PlanRequest<'_>, question: &Question) -> bool {
     question.target.declared.is_some()
-        || question.stand_in.is_some()
-        || question.properties.new_lender(&question.stack, None).is_some()
+        || question.dummy_value.is_some()
+        || question.properties.new_secret_source(&question.stack, None).is_some()
         || request.catalog.kind_of(&question.type_name) == ResourceKind::DataSource
 }
 
@@ -224,7 +236,9 @@ fn only_adjusts(stored: Option<&Row>, declared: &QuestionValue) -> bool {
     let Some(stored) = stored else { return false };
     let mut pieces = declared.secrets.iter().flat_map(|(_, pieces)| pieces);
     let keeps_references = pieces.all(|piece| match piece {
-        Piece::Lent(lender) => lender.row.as_ref().is_some_and(|row| stored.references.contains(row)),
+        Piece::Lent(secret_source) => {
+            secret_source.row.as_ref().is_some_and(|row| stored.references.contains(row))
+        }
         Piece::Value(_) | Piece::Formula(_) | Piece::Operand(_) => true,
     });
     keeps_references && plans_adjustment(stored, &declared.planned)

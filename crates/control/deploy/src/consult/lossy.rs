@@ -3,22 +3,22 @@
 //! A user consents to that for a plan that they see. It does not cover what a stack policy finds later, such as a column that was added by
 //! hand, even if that is still empty.
 
-use crate::authorise::Clearance;
-use crate::consult::Consultant;
+use crate::authorise::AuthorisedCaller;
+use crate::consult::ProviderPlanner;
 use formwork_core_model::{Action, Observation, Row, RowId, Step};
 use formwork_engine::ReviewPlan;
 use formwork_planner::PlanOutput;
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
-impl Consultant {
+impl ProviderPlanner {
     /// The rows whose updates may lose data and of which their plugins warn, each with the first warning.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
     pub async fn lossy_updates(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         planning: &PlanOutput,
         rows: &[Row],
         observed: &BTreeMap<RowId, Observation>,
@@ -33,8 +33,8 @@ impl Consultant {
             return Ok(BTreeMap::new());
         }
         let request = ReviewPlan {
-            actor: &clearance.actor,
-            trace: clearance.trace.as_deref(),
+            actor: &caller.actor,
+            trace: caller.trace.as_deref(),
             plan,
             steps: &steps,
             rows,
@@ -42,8 +42,7 @@ impl Consultant {
             secrets: &planning.secrets,
         };
         // Ask the plugins for their warnings, within the caller's limit on concurrent calls.
-        let reviews =
-            self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.review(request)).await;
+        let reviews = self.handler_limits.enter(&caller.owner)?.read_batch(self.engine.review(request)).await;
         let lossy = steps.iter().filter_map(|step| {
             let warning = reviews.get(&step.id)?.warnings.first()?;
             Some((step.row.existing()?.clone(), warning.clone()))

@@ -16,7 +16,7 @@ pub(crate) mod shown_reads;
 
 pub use declared_roots::is_root_of;
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::authorise::host::HostChecker;
 use crate::consult::limits::Unapplied;
 use crate::consult::refresh::{DeferredReads, NextStep};
@@ -37,7 +37,7 @@ use std::sync::Arc;
 
 /// The providers' answers during one planning.
 #[derive(Debug, Default)]
-pub struct Consultation {
+pub struct ProviderPlanCache {
     pub opinions: Opinions,
     /// The private bytes that came with observations, imports and data sources.
     pub fresh: Arc<FreshPrivate>,
@@ -57,17 +57,17 @@ pub struct Consultation {
     target_reads: Vec<TargetRead>,
 }
 
-/// The result of a consultation.
+/// The result of asking the providers.
 pub enum Consulted {
     /// The plan, or the planner's errors.
     Done(Box<Result<PlanOutput, Diagnostics>>),
-    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults
+    /// These rows cannot be trusted. The caller [takes](ProviderPlanCache::take_deferred) and reads them, and consults
     /// again.
     NeedsReads(BTreeSet<RowId>),
 }
 
 /// Asks plugins to validate declarations and to take part in planning.
-pub struct Consultant {
+pub struct ProviderPlanner {
     pub(crate) services: Arc<Services>,
     pub(crate) locator: Arc<Locator>,
     pub(crate) sent_code: Arc<SentCode>,
@@ -78,68 +78,67 @@ pub struct Consultant {
     pub(crate) shown_reads: ShownReads,
 }
 
-impl Consultant {
+impl ProviderPlanner {
     /// Plans until no question is open, or a deferred read is needed.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
     pub async fn consult(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         request: &PlanRequest<'_>,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
     ) -> Result<Consulted, ControlError> {
         let _stage = Stage::for_desired("consult", request.desired);
         loop {
-            let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
-            if let NextStep::Read(rows) = consultation.after_round(request, &result, &mut questions) {
+            let Round { mut result, mut questions } = plan_with(request, &provider_plan_cache.opinions);
+            if let NextStep::Read(rows) = provider_plan_cache.after_round(request, &result, &mut questions) {
                 return Ok(Consulted::NeedsReads(rows));
             }
             if questions.is_empty() {
-                if let Some(rows) = consultation.postponed_reads(result.is_err()) {
+                if let Some(rows) = provider_plan_cache.postponed_reads(result.is_err()) {
                     return Ok(Consulted::NeedsReads(rows));
                 }
-                if let Ok(PlanOutput { plan, handover, warnings, .. }) = &mut result {
+                if let Ok(PlanOutput { plan, attachments, warnings, .. }) = &mut result {
                     warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
                     // The run needs the providers' private data from these reads.
-                    consultation.fresh.hand_over(plan, handover);
+                    provider_plan_cache.fresh.hand_over(plan, attachments);
                 }
                 return Ok(Consulted::Done(Box::new(result)));
             }
             drop(result);
-            Box::pin(self.limit_questions(clearance, request, consultation, &mut questions)).await?;
+            Box::pin(self.limit_questions(caller, request, provider_plan_cache, &mut questions)).await?;
             if questions.is_empty() {
                 continue;
             }
             // Asking starts providers on the server's machine, so check first that the caller may use these targets.
             self.host
-                .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
+                .check_host_for_questions(caller, &request.desired.project, &questions, request.rows)
                 .await?;
             // The sender of a review's code is its submitter, who was checked then.
-            let sender = if consultation.is_approved { None } else { Some(&**clearance) };
+            let sender = if provider_plan_cache.is_approved { None } else { Some(&**caller) };
             self.sent_code.check_questions(sender, request.desired, &questions).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
-                actor: &clearance.actor,
-                trace: clearance.trace.as_deref(),
+                actor: &caller.actor,
+                trace: caller.trace.as_deref(),
                 questions: &questions,
                 desired: Some(request.desired),
                 rows: request.rows,
                 types: request.catalog,
-                fresh: &consultation.fresh,
-                wants_reports: consultation.wants_reports,
+                fresh: &provider_plan_cache.fresh,
+                wants_reports: provider_plan_cache.wants_reports,
                 members: &[],
             };
-            let answers =
-                self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;
-            consultation.opinions.answers.extend(answers);
-            self.review_confined_answers(request, consultation, &questions);
-            consultation.withhold_stand_in_outputs(request.desired, &questions);
+            let answers = self.handler_limits.enter(&caller.owner)?.read_batch(self.engine.ask(asked)).await;
+            provider_plan_cache.opinions.answers.extend(answers);
+            self.review_confined_answers(request, provider_plan_cache, &questions);
+            provider_plan_cache.withhold_dummy_value_outputs(request.desired, &questions);
             // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
             for question in &questions {
-                let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
-                let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);
-                consultation.target_reads.extend(read);
+                let Some(opinion) = provider_plan_cache.opinions.answers.get(&question.key) else { continue };
+                let read = TargetRead::new(request.desired, question, opinion, &provider_plan_cache.fresh);
+                provider_plan_cache.target_reads.extend(read);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
 
-use crate::consult::Consultant;
+use crate::consult::ProviderPlanner;
 use crate::shared::handler_limits::RequestSlot;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
@@ -25,7 +25,7 @@ pub(crate) const PARALLEL: usize = 8;
 /// The maximum displayed length of a handler's message, in characters.
 const MAX_MESSAGE_CHARS: usize = 2048;
 
-impl Consultant {
+impl ProviderPlanner {
     /// Calls `validate` for each resource whose type supports it, within the limits of the caller. Call it only
     /// for valid declarations and an authorised caller. It stops at the first handler that fails.
     ///
@@ -112,7 +112,7 @@ async fn validate(
     let mut validations = Vec::new();
     let mut requests = Vec::new();
     for ResourceToValidate { resource, schema, .. } in batch {
-        let (validation, request) = Validation::of(resource, Arc::clone(schema));
+        let (validation, request) = Validation::from_resource(resource, Arc::clone(schema));
         validations.push(validation);
         requests.push(request);
     }
@@ -138,9 +138,9 @@ struct Validation<'r> {
 
 impl<'r> Validation<'r> {
     /// Builds the `validate` request for a resource, and the context for interpreting its response.
-    fn of(resource: &'r ResourceDesired, schema: Arc<Schema>) -> (Self, ValidateRequest) {
+    fn from_resource(resource: &'r ResourceDesired, schema: Arc<Schema>) -> (Self, ValidateRequest) {
         let (redactor, secret_paths) = secrets_of(&resource.properties, &schema);
-        let (properties, left_out) = Known::of(&resource.properties).without_unknown();
+        let (properties, left_out) = Known::from_declared(&resource.properties).without_unknown();
         let request = ValidateRequest {
             resource_type: resource.type_name.clone(),
             label: resource.label.clone(),

@@ -1,7 +1,7 @@
 //! Has Terraform providers validate declarations. They are started for that, but get no target and read nothing.
 
 use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
-use crate::consult::Consultant;
+use crate::consult::ProviderPlanner;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::convert::Infallible;
 
-impl Consultant {
+impl ProviderPlanner {
     /// Asks Terraform providers to validate their resources, data sources and targets, and returns the problems. Call
     /// it only for valid declarations and an authorised caller.
     ///

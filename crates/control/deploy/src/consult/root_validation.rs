@@ -1,7 +1,7 @@
 //! Has the program validate the Terraform roots that a source declares. It gets no variable, and reads no object.
 
 use super::provider_checks::{MessageRedactor, display_message};
-use crate::consult::Consultant;
+use crate::consult::ProviderPlanner;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
 use formwork_core_model::{
@@ -25,12 +25,12 @@ pub struct RootValidation {
     pub unchecked: Vec<String>,
 }
 
-impl Consultant {
+impl ProviderPlanner {
     /// Validates the code of the declared roots. That starts their providers on this machine, so call it only for its operator.
     pub async fn validate_roots(&self, desired: &Desired) -> RootValidation {
         let mut result = RootValidation::default();
         for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-            if !is_module_call(&root.type_name) || !CallView::of(&root.properties).is_root() {
+            if !is_module_call(&root.type_name) || !CallView::new(&root.properties).is_root() {
                 continue;
             }
             let path = root.properties_path.key(CODE_PROPERTIES[0]);

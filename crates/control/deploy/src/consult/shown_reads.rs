@@ -4,8 +4,8 @@
 //! would then never match. It is therefore made with the values that it was shown with; its operation renews the
 //! credentials.
 
-use crate::authorise::{Clearance, each_ref};
-use crate::consult::{Consultant, Consultation};
+use crate::authorise::{AuthorisedCaller, each_ref};
+use crate::consult::{ProviderPlanCache, ProviderPlanner};
 use crate::shared::request::Asked;
 use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, Timestamp};
 use formwork_engine::FreshPrivate;
@@ -32,7 +32,7 @@ pub(super) struct TargetRead {
 
 impl TargetRead {
     /// Captures a provider's answer (`opinion`) if it has the values of a data source that a target refers to.
-    pub(crate) fn of(
+    pub(crate) fn new(
         desired: &Desired,
         question: &Question,
         opinion: &Opinion,
@@ -70,30 +70,39 @@ struct ReadsOfPlan {
 #[derive(Default)]
 pub(crate) struct ShownReads(Mutex<VecDeque<ReadsOfPlan>>);
 
-impl Consultant {
-    /// Starts the consultation for a plan. If the caller was just shown the `approved` plan, it has that plan's reads.
-    pub fn consultation(&self, clearance: &Clearance, approved: Option<PlanHash>) -> Consultation {
-        let mut consultation = Consultation::default();
+impl ProviderPlanner {
+    /// Creates the cache of provider plans for a request. If the caller was just shown the `approved` plan, it has that plan's reads.
+    pub fn provider_plan_cache(
+        &self,
+        caller: &AuthorisedCaller,
+        approved: Option<PlanHash>,
+    ) -> ProviderPlanCache {
+        let mut provider_plan_cache = ProviderPlanCache::default();
         let recent = self.recent_reads();
         let shown =
-            recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == clearance.actor);
+            recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == caller.actor);
         for TargetRead { question, opinion, id, private } in shown.into_iter().flat_map(|shown| &shown.reads)
         {
-            consultation.opinions.answers.insert(question.key, opinion.clone());
+            provider_plan_cache.opinions.answers.insert(question.key, opinion.clone());
             let asked = if question.is_confined { Asked::Confined } else { Asked::Freely };
-            consultation.asked.insert(question.key.to_string(), asked);
-            consultation.fresh.insert(&question.type_name, &question.target.name, id, private.clone());
+            provider_plan_cache.asked.insert(question.key.to_string(), asked);
+            provider_plan_cache.fresh.insert(&question.type_name, &question.target.name, id, private.clone());
         }
         for (question, reads) in shown.into_iter().flat_map(|shown| &shown.group_reads) {
-            consultation.fresh.repeat_reads(*question, reads.clone());
+            provider_plan_cache.fresh.repeat_reads(*question, reads.clone());
         }
-        consultation
+        provider_plan_cache
     }
 
-    /// Keeps the reads that a plan's consultation made.
-    pub fn keep_reads(&self, clearance: &Clearance, hash: PlanHash, consultation: Consultation) {
-        let reads = consultation.target_reads;
-        let answers = consultation.opinions.answers.into_iter();
+    /// Keeps the reads that were made for a plan.
+    pub fn keep_reads(
+        &self,
+        caller: &AuthorisedCaller,
+        hash: PlanHash,
+        provider_plan_cache: ProviderPlanCache,
+    ) {
+        let reads = provider_plan_cache.target_reads;
+        let answers = provider_plan_cache.opinions.answers.into_iter();
         let group_reads: Vec<_> =
             answers.filter_map(|(question, opinion)| Some((question, opinion.reads?))).collect();
         if reads.is_empty() && group_reads.is_empty() {
@@ -104,7 +113,7 @@ impl Consultant {
             recent.pop_front();
         }
         recent.push_back(ReadsOfPlan {
-            actor: clearance.actor.clone(),
+            actor: caller.actor.clone(),
             hash,
             at: self.services.clock.now(),
             reads,

@@ -70,7 +70,7 @@ type StoredSetting = (String, Option<Json>, Option<Json>);
 
 impl StoredSettings {
     /// Collects the changed settings of each step, with secrets masked.
-    pub(crate) fn of(
+    pub(crate) fn new(
         conventions: &dyn formwork_services::services::conventions::StackConventions,
         prepared: &PreparedPlan,
     ) -> Self {
@@ -193,9 +193,15 @@ impl Describer {
                 let concealed = row.and_then(|row| concealed(step, row, observed, &self.services.key));
                 let (row, observed) =
                     concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
-                let mut details =
-                    ChangeDetails::of(self.services.conventions, basis.plan, step, row, observed, &label_of)
-                        .with_outputs(step, &*self.services.catalog);
+                let mut details = ChangeDetails::from_step(
+                    self.services.conventions,
+                    basis.plan,
+                    step,
+                    row,
+                    observed,
+                    &label_of,
+                )
+                .with_outputs(step, &*self.services.catalog);
                 if matches!(step.action, Action::Create | Action::Update)
                     && let (Some(target), Some(used)) = (&details.target, targets.get(&step.stack))
                 {
@@ -235,7 +241,7 @@ impl Describer {
                 changes.push(change);
             }
         }
-        let names = ReferenceNames::of(&basis.plan.steps);
+        let names = ReferenceNames::from_steps(&basis.plan.steps);
         // A later step can add properties to a change or take its settings, so the actions are decided last.
         for PlanChange { action, details, cause, .. } in &mut changes {
             if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
@@ -243,7 +249,7 @@ impl Describer {
                 if let Some(cause) = cause {
                     names.qualify(cause, step, &basis.plan.steps);
                 }
-                details.shown_action = ShownAction::of(basis.plan, step, details);
+                details.shown_action = ShownAction::from_step(basis.plan, step, details);
                 if step.action == Action::Update && details.shown_action.is_unchanged() {
                     *action = "no-op";
                     if step.is_target() {

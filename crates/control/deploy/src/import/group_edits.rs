@@ -1,9 +1,9 @@
 //! The plugin calls of a state edit, such as `state mv`, on the objects of a group. None of the calls changes or stores
 //! anything.
 
-use crate::authorise::{Clearance, Effects};
+use crate::authorise::{AuthorisedCaller, Effects};
 use crate::import::Importer;
-use crate::shared::stand_ins::stand_in;
+use crate::shared::provisional_rows::provisional_row;
 use formwork_core_model::group::module_call_type;
 use formwork_core_model::{
     ErrorCode, Failure, Json, Observation, ProjectId, Row, Secret, SecretSlots, SlotId, Stored, StoredLeaf,
@@ -17,7 +17,7 @@ use std::sync::Arc;
 /// The caller of an edit, and the targets of its project.
 #[derive(Clone, Copy)]
 pub struct EditContext<'a> {
-    pub clearance: &'a Clearance,
+    pub caller: &'a AuthorisedCaller,
     pub project: &'a ProjectId,
     pub targets: &'a [Row],
 }
@@ -41,10 +41,10 @@ impl Importer {
         target: &TargetName,
     ) -> Result<(), ControlError> {
         let type_name = module_call_type();
-        self.host.check_host_for_modules(context.clearance, context.project, vec![(&type_name, target)]).await
+        self.host.check_host_for_modules(context.caller, context.project, vec![(&type_name, target)]).await
     }
 
-    /// Asks for an edit. `group` is a [stand-in](stand_in) with the type, the id and the target to ask with; an edit
+    /// Asks for an edit. `group` is a [provisional row](provisional_row) with the type, the id and the target to ask with; an edit
     /// that needs no target gets none, and so works while that is out of reach.
     ///
     /// # Errors
@@ -55,12 +55,12 @@ impl Importer {
         group: Row,
         question: EditQuestion<'_>,
     ) -> Result<Result<EditAnswer, Failure>, ControlError> {
-        let EditContext { clearance, project, targets } = context;
+        let EditContext { caller, project, targets } = context;
         let mut effects = Effects::default();
         effects.add_use(group.target().map_or("", TargetName::as_str));
-        clearance.authorise(effects).await?;
-        let request = self.locator.observing(clearance, project, vec![group], targets, Share::Whole);
-        let slot = self.handler_limits.enter(&clearance.owner)?;
+        caller.authorise(effects).await?;
+        let request = self.locator.observing(caller, project, vec![group], targets, Share::Whole);
+        let slot = self.handler_limits.enter(&caller.owner)?;
         // Where a target leads now says nothing about objects that were created when it led elsewhere.
         if let Some(misplaced) = self.engine.misplaced(&request).await.into_values().next() {
             return Ok(Err(misplaced.into_failure()));
@@ -68,7 +68,7 @@ impl Importer {
         Ok(slot.read_batch(self.engine.edit_group(request, question)).await)
     }
 
-    /// Reads an object that a group has converted, and finds a declaration for it. `resource` is a stand-in for its new
+    /// Reads an object that a group has converted, and finds a declaration for it. `resource` is a provisional row for its new
     /// row.
     ///
     /// # Errors
@@ -79,15 +79,14 @@ impl Importer {
         resource: &Row,
         instance: &Secret<Json>,
     ) -> Result<Result<ConvertedObject, Failure>, ControlError> {
-        let EditContext { clearance, project, targets } = context;
+        let EditContext { caller, project, targets } = context;
         let failure = |message: &str| Failure::new(ErrorCode::ValidationFailed, message);
         let gone = || failure("it no longer exists. Apply its call, or remove it from the state");
         // Import the Terraform instance as a plain resource, and have its plugin write a declaration.
         let instance = instance.expose().as_str().and_then(|text| read_stored::<Json>(text).ok());
         let source = ImportSource::TerraformState(Secret::new(instance.unwrap_or_default()));
         let question = ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() };
-        let mut answers =
-            self.import(clearance, project, vec![(resource.clone(), question)], targets).await?;
+        let mut answers = self.import(caller, project, vec![(resource.clone(), question)], targets).await?;
         let found = match answers.remove(&resource.id).unwrap_or(Ok(None)) {
             Ok(Some(found)) => found.answer,
             Ok(None) => return Ok(Err(gone())),
@@ -109,7 +108,7 @@ impl Importer {
             });
         }
         let target = resource.target().cloned().unwrap_or_else(|| "".into());
-        let mut row = stand_in(
+        let mut row = provisional_row(
             resource.id.clone(),
             &resource.stack,
             &resource.type_name,
@@ -125,7 +124,7 @@ impl Importer {
         let fresh = Arc::new(FreshPrivate::default());
         fresh.insert(&resource.type_name, &target, &found.native_id, private.clone());
         let mut seen =
-            self.observer.observe_into(clearance, project, vec![row], targets, Share::Whole, &fresh).await?;
+            self.observer.observe_into(caller, project, vec![row], targets, Share::Whole, &fresh).await?;
         object.echo = match seen.remove(&resource.id) {
             Some(Observation::Present { properties, .. }) => properties,
             Some(Observation::Failed { message, .. }) => return Ok(Err(failure(&message))),

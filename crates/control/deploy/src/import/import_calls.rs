@@ -1,11 +1,11 @@
 //! Imports that a plugin performs itself: it turns the provider's id, or an instance of a Terraform state, into an
 //! object with a native id and private bytes.
 //!
-//! An object without a row is imported through a stand-in.
+//! An object without a row is imported through a provisional row.
 
 use crate::import::Importer;
+use crate::shared::provisional_rows::provisional_row;
 use crate::shared::secrets::is_secret;
-use crate::shared::stand_ins::stand_in;
 use formwork_core_model::{
     Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Path, ProjectId, ResourceDesired, Row,
     RowId, Secret, StackId, TypeName,
@@ -84,7 +84,7 @@ impl Importer {
         let mut declarations = Vec::new();
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
-                let is_new = ImportKey::of(resource).is_some_and(|key| !known.contains_key(&key));
+                let is_new = ImportKey::from_resource(resource).is_some_and(|key| !known.contains_key(&key));
                 if !is_new || !catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports)
                 {
                     continue;
@@ -102,8 +102,14 @@ impl Importer {
                 }
                 let target = resource.target.clone().unwrap_or_else(|| "".into());
                 let id = RowId::from(asked.len().to_string());
-                let row =
-                    stand_in(id.clone(), &stack.id, &resource.type_name, &resource.label, &target, "".into());
+                let row = provisional_row(
+                    id.clone(),
+                    &stack.id,
+                    &resource.type_name,
+                    &resource.label,
+                    &target,
+                    "".into(),
+                );
                 asked.push((row, question(resource, instance)));
                 declarations.push(catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
                 resources.push((id, resource, own));
@@ -128,7 +134,7 @@ impl Importer {
             } else if let Some(own) = own {
                 resource.import = Some(own.native_id.clone());
             }
-            all.extend(ImportKey::of(resource).map(|key| (key, answer)));
+            all.extend(ImportKey::from_resource(resource).map(|key| (key, answer)));
         }
         Ok(all)
     }

@@ -1,7 +1,7 @@
 //! Restricts an import outside a plan to the place that has its target's resources.
 
 use super::Importer;
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::locate::places::Places;
 use crate::locate::redirected::check_none_redirected;
 use formwork_core_model::{ProjectId, Row};
@@ -15,7 +15,7 @@ impl Importer {
     /// `VALIDATION_FAILED` if a target leads elsewhere; `RATE_LIMITED`.
     pub async fn import_in_place(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         targets: &[Row],
@@ -28,6 +28,6 @@ impl Importer {
             }
         }
         check_none_redirected(&places)?;
-        self.import(clearance, project, asked, targets).await
+        self.import(caller, project, asked, targets).await
     }
 }

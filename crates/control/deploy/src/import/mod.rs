@@ -2,7 +2,7 @@
 //!
 //! # Terms
 //!
-//! - A *stand-in* is a temporary row for an object or a target that has none yet.
+//! - A *provisional row* is a temporary row for an object or a target that has none yet.
 
 pub mod group_edits;
 pub mod import_calls;
@@ -10,15 +10,15 @@ mod in_place;
 pub(crate) mod module_imports;
 
 use crate::authorise::host::HostChecker;
-use crate::authorise::{Clearance, HIDDEN_RESOURCE, Purpose};
+use crate::authorise::{AuthorisedCaller, HIDDEN_RESOURCE, Purpose};
 use crate::import::import_calls::{ImportInputs, ImportResult, Instances};
 use crate::locate::Locator;
 use crate::locate::scopes::{Location, Scopes};
 use crate::observe::Observer;
 use crate::sent_code::SentCode;
 use crate::shared::handler_limits::HandlerLimits;
+use crate::shared::provisional_rows::{is_provisional, provisional_row};
 use crate::shared::secrets::is_secret;
-use crate::shared::stand_ins::{is_stand_in, stand_in};
 use crate::shared::targets::replacement::changed_keys;
 use formwork_access::actions::{Access, object_of};
 use formwork_access::authorise;
@@ -79,7 +79,7 @@ impl Importer {
     /// `RATE_LIMITED`.
     pub fn imports<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         desired: &'a mut Desired,
         rows: &'a [Row],
         instances: &'a Instances,
@@ -96,18 +96,18 @@ impl Importer {
                 return Ok(known);
             }
             let _stage = Stage::for_desired("import", desired);
-            clearance.authorise_imports(desired, rows).await?;
-            let mut targets = self.matching_shared_targets(clearance, desired).await?;
+            caller.authorise_imports(desired, rows).await?;
+            let mut targets = self.matching_shared_targets(caller, desired).await?;
             targets.extend(rows.iter().filter(|row| row.is_target()).cloned());
-            self.host.check_host_to_import(clearance, &desired.project, &targets, &[]).await?;
+            self.host.check_host_to_import(caller, &desired.project, &targets, &[]).await?;
             // Some plugins import objects themselves. The objects of the others are read like managed ones, further down.
             let inputs = ImportInputs { rows, targets: &targets, instances, known: &known };
-            let mut answers = self.call_imports(clearance, desired, inputs, fresh).await?;
+            let mut answers = self.call_imports(caller, desired, inputs, fresh).await?;
             let desired = &*desired;
             let mut imports = known;
             let mut to_read: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
-            let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
-            let mut scopes = Scopes::of_request(&self.locator, clearance).with_new_targets(new_targets);
+            let new_targets = targets.iter().filter(|row| is_provisional(row)).map(|row| row.clone().into());
+            let mut scopes = Scopes::of_request(&self.locator, caller).with_new_targets(new_targets);
             let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
             for wanted in wanted(desired, rows).collect::<Vec<_>>() {
                 if imports.contains_key(&key(&wanted)) {
@@ -118,7 +118,7 @@ impl Importer {
                 let answer = answers.get(&key(&wanted)).and_then(|answer| answer.as_ref().ok()?.as_ref());
                 let seen = answer.map(|found| &found.stored);
                 let mut why =
-                    self.rejection_reason(clearance, project, &wanted, seen, rows, &mut scopes).await?;
+                    self.rejection_reason(caller, project, &wanted, seen, rows, &mut scopes).await?;
                 let twins = earlier.entry((type_name, wanted.native_id)).or_default();
                 // The planner rejects two imports of one object on the same target, so only other targets are checked
                 // here.
@@ -155,7 +155,7 @@ impl Importer {
                 to_read.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
             for (id, observation) in self
                 .observer
-                .observe_into(clearance, &desired.project, placeholders, &targets, Share::Whole, fresh)
+                .observe_into(caller, &desired.project, placeholders, &targets, Share::Whole, fresh)
                 .await?
             {
                 let Some(wanted) = to_read.get(&id) else { continue };
@@ -183,7 +183,7 @@ impl Importer {
     /// other writers, so it gets the declaration as prior properties, and reports only the fields that concern it.
     fn placeholder(&self, id: &RowId, wanted: &ImportRequest<'_>) -> Row {
         let ImportRequest { stack, resource, native_id, .. } = *wanted;
-        let mut row = stand_in(
+        let mut row = provisional_row(
             id.clone(),
             stack,
             &resource.type_name,
@@ -202,7 +202,7 @@ impl Importer {
     /// The reason to reject an import, if there is one. `seen` is the object, if its plugin has imported it.
     async fn rejection_reason(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         wanted: &ImportRequest<'_>,
         seen: Option<&Stored>,
@@ -211,10 +211,10 @@ impl Importer {
     ) -> Result<Option<String>, ControlError> {
         let type_name = &wanted.resource.type_name;
         if Platform::srn_type(type_name).is_some() {
-            let access = Access::of(&self.services.catalog, type_name)?;
+            let access = Access::from_type(&self.services.catalog, type_name)?;
             let found = object_of(&*self.services.reader, project, type_name, wanted.native_id).await?;
             // An object that the caller may not see is reported as missing, as its direct route does.
-            if !found.is_some_and(|object| authorise::may(clearance, &access.getting(clearance, &object))) {
+            if !found.is_some_and(|object| authorise::may(caller, &access.getting(caller, &object))) {
                 return Ok(Some(not_found_message(wanted)));
             }
         }
@@ -225,7 +225,7 @@ impl Importer {
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let Some(owner) = owners.iter().find(|owner| !is_seen(owner)) else { return Ok(None) };
-        if !clearance.sees_row(owner).await? {
+        if !caller.sees_row(owner).await? {
             return Ok(Some(format!("is owned by {HIDDEN_RESOURCE}")));
         }
         let record = self.services.reader.object(owner.stack.as_str()).await?;
@@ -249,14 +249,14 @@ impl Importer {
     /// The store failed.
     async fn matching_shared_targets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
         let declared: Vec<_> =
             stacks.flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()).collect();
         if declared.is_empty()
-            || !authorise::may(clearance, &stack_request("stacks:ListStacks", &desired.project, "*"))
+            || !authorise::may(caller, &stack_request("stacks:ListStacks", &desired.project, "*"))
         {
             return Ok(Vec::new());
         }
@@ -265,7 +265,7 @@ impl Importer {
             declared.iter().any(|target| target.label == row.label && self.has_same_config(target, row))
         });
         if !rows.is_empty() {
-            let closed = clearance.closed_targets(Purpose::List).await?;
+            let closed = caller.closed_targets(Purpose::List).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
         }
         Ok(rows)

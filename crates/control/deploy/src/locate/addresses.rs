@@ -66,8 +66,8 @@ impl Locator {
 
     fn place_of<L: Clone>(&self, properties: &Tree<L>, convert: impl Fn(&L) -> Opaque) -> Place {
         let config = Config::converted(properties, |leaf| Tree::Leaf(convert(leaf)));
-        let mut place = Place::of(&config, self.services.catalog.hints());
-        place.name = TargetView::of(properties).place().map(str::to_owned);
+        let mut place = Place::from_target(&config, self.services.catalog.hints());
+        place.name = TargetView::new(properties).place().map(str::to_owned);
         place
     }
 

@@ -57,7 +57,7 @@ impl Record for Displacements {
 
 impl Displacements {
     /// A target's record; `None` if it is damaged and `may_replace`.
-    pub(crate) async fn of(
+    pub(crate) async fn for_target(
         reader: &dyn Reader,
         target: &RowId,
         may_replace: bool,

@@ -2,7 +2,7 @@
 //!
 //! Nothing else replaces the recorded scope of a target that has resources. The engine only fills in a missing one.
 //!
-//! An arrival is a change of a target's scope. A released target may lead to any place once it is reconfigured.
+//! `Arrivals` lists the changes of targets' scopes. A released target may lead to any place once it is reconfigured.
 
 use super::Locator;
 use super::displacement::Displacements;

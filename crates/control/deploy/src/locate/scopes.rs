@@ -5,9 +5,9 @@
 //! known even when the address stops responding.
 
 use super::Locator;
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
+use crate::shared::provisional_rows::{is_provisional, provisional_target_row};
 use crate::shared::roots::Root;
-use crate::shared::stand_ins::{is_stand_in, target_stand_in};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::{
     Action, Catalog as _, Comparison, DeletionPolicy, Evidence, Failure, InputLeaf, Json, NativeId, Place,
@@ -46,7 +46,7 @@ pub struct Scopes<'a> {
     locator: &'a Locator,
     source: ScopeSource,
     /// If set, plugins are asked only about the targets that this request may connect to.
-    clearance: Option<&'a Clearance>,
+    caller: Option<&'a AuthorisedCaller>,
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
     /// The rows of each project's shared targets.
@@ -54,7 +54,7 @@ pub struct Scopes<'a> {
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
     /// The scopes that plugins reported for targets without a record.
     unrecorded: Vec<(ProjectId, Row, Scope)>,
-    /// Stand-ins for the shared targets that the request creates.
+    /// Provisional rows for the shared targets that the request creates.
     new_targets: Vec<Endpoint>,
 }
 
@@ -63,7 +63,7 @@ impl<'a> Scopes<'a> {
         Self {
             locator,
             source,
-            clearance: None,
+            caller: None,
             projects: BTreeMap::new(),
             targets: BTreeMap::new(),
             shared: BTreeMap::new(),
@@ -74,14 +74,14 @@ impl<'a> Scopes<'a> {
     }
 
     /// Asks plugins about the request's own targets, and uses the records of the others.
-    pub fn of_request(locator: &'a Locator, clearance: &'a Clearance) -> Self {
-        Self { clearance: Some(clearance), ..Self::new(locator, ScopeSource::Plugins) }
+    pub fn of_request(locator: &'a Locator, caller: &'a AuthorisedCaller) -> Self {
+        Self { caller: Some(caller), ..Self::new(locator, ScopeSource::Plugins) }
     }
 
     /// Also resolves the names of targets that do not exist yet. The caller must be authorised to connect to them.
     #[must_use]
-    pub fn with_new_targets(self, stand_ins: impl Iterator<Item = Endpoint>) -> Self {
-        Self { new_targets: stand_ins.collect(), ..self }
+    pub fn with_new_targets(self, provisional_rows: impl Iterator<Item = Endpoint>) -> Self {
+        Self { new_targets: provisional_rows.collect(), ..self }
     }
 
     /// The rows, of any stack or project, that have the object with this type and id at a location. `seen` is the
@@ -156,7 +156,7 @@ impl<'a> Scopes<'a> {
         let is_one_target = first.id == second.id;
         let variables = [echo, their_echo].map(|echo| TargetAddress::reported_in(echo?));
         if is_one_target && variables[0] == variables[1] {
-            return Ok(Comparison::of(true, Evidence::Scope));
+            return Ok(Comparison::new(true, Evidence::Scope));
         }
         let here = self.places(one.project, &first, type_name, echo).await?;
         let mut there = self.places(other.project, &second, type_name, their_echo).await?;
@@ -168,7 +168,7 @@ impl<'a> Scopes<'a> {
         let all = here.iter().flat_map(|own| there.iter().map(|theirs| own.compare(theirs, &is_address)));
         let found = all.min().unwrap_or(Comparison::unknown(Evidence::Guess));
         Ok(if is_one_target && found.proven() != Sameness::Different {
-            Comparison::of(true, Evidence::Scope)
+            Comparison::new(true, Evidence::Scope)
         } else {
             found
         })
@@ -215,7 +215,7 @@ impl<'a> Scopes<'a> {
         let new = self.new_targets.iter().find(|endpoint| endpoint.row.id == target.id).cloned();
         let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
-            && self.clearance.is_none_or(|clearance| clearance.may_probe(target))
+            && self.caller.is_none_or(|caller| caller.may_probe(target))
             && let Some(scope) =
                 reported(&self.locator.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
         {
@@ -272,9 +272,9 @@ impl<'a> Scopes<'a> {
         // A `place` never counts against a safeguard, or against a stack that the caller may not plan.
         let is_unguarded =
             row.current.as_ref().is_some_and(|object| object.deletion_policy == DeletionPolicy::Delete);
-        let trusts_source = match self.clearance {
-            Some(clearance) if is_unguarded && project == *wanted.0.project => {
-                clearance.reach().await?.includes(&row.stack)
+        let trusts_source = match self.caller {
+            Some(caller) if is_unguarded && project == *wanted.0.project => {
+                caller.reach().await?.includes(&row.stack)
             }
             _ => false,
         };
@@ -282,7 +282,7 @@ impl<'a> Scopes<'a> {
             let theirs = Location { project: &project, stack: &row.stack, target };
             // A new target says nothing about where an existing object is, even if it has the name of that one's
             // target.
-            let Some(target) = self.target(theirs).await?.filter(|target| !is_stand_in(target)) else {
+            let Some(target) = self.target(theirs).await?.filter(|target| !is_provisional(target)) else {
                 return Ok(false);
             };
             if self.locator.services.catalog.abilities_of(&row.type_name).plans {
@@ -379,7 +379,7 @@ impl Locator {
     /// For each step that adopts an object: the rows that have or adopt its type and id in another place.
     pub(crate) async fn owners_elsewhere(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         plan: &Plan,
         secrets: &SecretSlots,
         minted: &[RowId],
@@ -396,7 +396,7 @@ impl Locator {
             }
         }
         let new_targets = plan.steps.iter().filter_map(|step| created_target(step, secrets));
-        let mut scopes = Scopes::of_request(self, clearance).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(self, caller).with_new_targets(new_targets);
         let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
         for ((type_name, native_id), steps) in &adoptions {
             let owners = self.owners(type_name, native_id).await?;
@@ -421,7 +421,7 @@ impl Locator {
     }
 }
 
-/// A stand-in for the shared target that a step creates. A target that refers to a resource has none.
+/// A provisional row for the shared target that a step creates. A target that refers to a resource has none.
 fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
     if step.action != Action::Create || !is_target_stack(&step.stack) {
         return None;
@@ -429,7 +429,7 @@ fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
     declared_target(step, slots)
 }
 
-/// A stand-in for a target as a step configures it. A target that refers to a resource has none.
+/// A provisional row for a target as a step configures it. A target that refers to a resource has none.
 pub(crate) fn declared_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
     let mut secrets = SecretSlots::new();
     let sent = step.inputs.as_ref()?.try_map(&mut |_, leaf| {
@@ -437,7 +437,7 @@ pub(crate) fn declared_target(step: &Step, slots: &SecretSlots) -> Option<Endpoi
         secrets.insert(slot.clone(), slots.get(slot).ok_or(())?.clone());
         Ok(Some(Stored::Leaf(StoredLeaf::Sealed { slot: slot.clone(), digest: *digest })))
     });
-    Some(Endpoint { row: target_stand_in(&step.stack, &step.label, sent.ok()??), secrets })
+    Some(Endpoint { row: provisional_target_row(&step.stack, &step.label, sent.ok()??), secrets })
 }
 
 fn location<'a>(plan: &'a Plan, step: &'a Step) -> Location<'a> {
@@ -453,8 +453,8 @@ pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Opti
 async fn reported(engine: &Engine, project: &ProjectId, target: &Endpoint) -> Option<Scope> {
     let scope = engine.scope(project, &ACTOR.into(), target).await;
     let log = |failure: &Failure| {
-        // A stand-in may hold its secrets in the clear, and then its messages are not redacted.
-        let reason = if is_stand_in(&target.row) { &failure.code } else { &failure.message };
+        // A provisional row may hold its secrets in the clear, and then its messages are not redacted.
+        let reason = if is_provisional(&target.row) { &failure.code } else { &failure.message };
         tracing::debug!(target = %target.row.label, reason, "no scope");
     };
     scope.inspect_err(log).ok().filter(|scope| !scope.is_empty())

@@ -1,6 +1,6 @@
 //! Finds the declared targets that a request may connect to before they are stored.
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::locate::relocations::Relocations;
 use crate::observe::Observer;
 use crate::sent_code::ConfinedCall;
@@ -19,12 +19,12 @@ impl Observer {
     /// `FORBIDDEN`.
     pub(super) async fn admit_targets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         rows: &[Row],
         state: &mut Relocations,
     ) -> Result<(), ControlError> {
-        self.host.check_host_access(clearance, desired, rows, &state.moves, state.may_connect).await?;
+        self.host.check_host_access(caller, desired, rows, &state.moves, state.may_connect).await?;
         state.confined.clear();
         if state.may_connect {
             return Ok(());
@@ -40,7 +40,7 @@ impl Observer {
                 let name = target.label.as_str();
                 if let NewEndpoint::Declared(endpoint) = endpoints.after_plan(&stack.id, name)
                     && !endpoints.is_open_to_planners(&endpoint)
-                    && self.may_connect_confined(clearance, endpoints, &endpoint).await?
+                    && self.may_connect_confined(caller, endpoints, &endpoint).await?
                     && self.connects_confined(endpoints, &endpoint.row).await
                 {
                     state.confined.push(name.to_owned());
@@ -65,7 +65,7 @@ impl Observer {
     /// Whether the caller may connect to a declared endpoint in the sandbox of the code that it may send there.
     pub(super) async fn may_connect_confined(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         endpoints: Endpoints<'_>,
         declared: &Endpoint,
     ) -> Result<bool, ControlError> {
@@ -79,7 +79,7 @@ impl Observer {
             stored: endpoints.stored(&declared.row.stack, target),
             declared: Some(Config::stored(&object.sent)),
         };
-        self.sent_code.permits(clearance, call).await
+        self.sent_code.permits(caller, call).await
     }
 }
 

@@ -3,7 +3,7 @@
 //! The stored ones come first, because others may belong to another account, where the objects would seem to be gone.
 //! The new ones go into the operation's slots under the names of the stored ones, so the target is not changed.
 
-use crate::authorise::{Clearance, Effect};
+use crate::authorise::{AuthorisedCaller, Effect};
 use crate::locate::places::{PlaceFinding, Places};
 use crate::observe::Observer;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
@@ -24,7 +24,7 @@ impl Observer {
     /// `FORBIDDEN` if the new configuration reaches a part of the server that the caller may not; `RATE_LIMITED`.
     pub async fn declared_credentials(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         rows: &[Row],
         going: &[&Row],
@@ -61,21 +61,21 @@ impl Observer {
             };
             // The declared credentials are used only if the stored ones fail, and the new ones find an object there.
             if let Some(secrets) = secrets
-                && clearance.would_allow(Effect::ChangeTarget(name.to_owned())).await?
-                && clearance.would_allow(Effect::MoveSecrets(name.to_owned())).await?
+                && caller.would_allow(Effect::ChangeTarget(name.to_owned())).await?
+                && caller.would_allow(Effect::MoveSecrets(name.to_owned())).await?
                 && self
-                    .read_at(clearance, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
+                    .read_at(caller, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
                     .await?
                     .iter()
                     .any(has_failed)
             {
-                self.host.check_host_access(clearance, desired, rows, &[], true).await?;
+                self.host.check_host_access(caller, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
                 let record = ScopeRecord::read_effective(&*self.services.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
                 if (record.scope.is_none() || matches!(finding, PlaceFinding::Same))
                     && self
-                        .read_at(clearance, &desired.project, &objects, &endpoint)
+                        .read_at(caller, &desired.project, &objects, &endpoint)
                         .await?
                         .iter()
                         .any(is_present)
@@ -127,14 +127,14 @@ impl Observer {
     /// Reads objects at an endpoint.
     pub(crate) async fn read_at(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         objects: &[Row],
         endpoint: &Endpoint,
     ) -> Result<Vec<Observation>, ControlError> {
         let _phase = progress::enter(Phase::Checking);
-        let request = self.locator.observing(clearance, project, objects.to_vec(), &[], Share::Whole);
-        let slot = self.handler_limits.enter(&clearance.owner)?;
+        let request = self.locator.observing(caller, project, objects.to_vec(), &[], Share::Whole);
+        let slot = self.handler_limits.enter(&caller.owner)?;
         let seen = slot.read_batch(self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.into_values().collect())
     }

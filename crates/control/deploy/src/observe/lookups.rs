@@ -3,7 +3,7 @@
 //! The host rules limit a target's access to the server's machine. The place check verifies that the target still
 //! leads to the account or cluster that has its resources.
 
-use crate::authorise::{Clearance, Effect};
+use crate::authorise::{AuthorisedCaller, Effect};
 use crate::locate::places::PlaceFinding;
 use crate::locate::relocations::Relocations;
 use crate::observe::Observer;
@@ -31,13 +31,13 @@ impl Observer {
     /// The store fails.
     pub async fn may_look_up(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         rows: &[Row],
         target: &str,
         is_repeated: bool,
     ) -> Result<bool, ControlError> {
-        if clearance.may_connect() {
+        if caller.may_connect() {
             return Ok(true);
         }
         let endpoints = Endpoints {
@@ -52,12 +52,12 @@ impl Observer {
         match endpoints.after_plan(&stack, target) {
             NewEndpoint::Unknown => Ok(false),
             NewEndpoint::Declared(endpoint) if !endpoints.is_open_to_planners(&endpoint) => {
-                self.may_connect_confined(clearance, endpoints, &endpoint).await
+                self.may_connect_confined(caller, endpoints, &endpoint).await
             }
             NewEndpoint::Stored(_) | NewEndpoint::Declared(_) => {
                 let stored = endpoints.stored(&stack, target);
                 let call = ConfinedCall { desired, target, stored, declared: None };
-                Ok(is_repeated || self.sent_code.permits(clearance, call).await?)
+                Ok(is_repeated || self.sent_code.permits(caller, call).await?)
             }
         }
     }
@@ -69,7 +69,7 @@ impl Observer {
     /// `FORBIDDEN`; `VALIDATION_FAILED` if the target leads elsewhere.
     pub async fn check_lookup_target(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         rows: &[Row],
         target: &str,
@@ -77,24 +77,20 @@ impl Observer {
     ) -> Result<Option<Failure>, ControlError> {
         let take_over = place == LookupPlace::TakenOver;
         let mut state =
-            Relocations { may_connect: clearance.may_connect(), take_over, ..Relocations::default() };
-        self.admit_targets(clearance, desired, rows, &mut state).await?;
+            Relocations { may_connect: caller.may_connect(), take_over, ..Relocations::default() };
+        self.admit_targets(caller, desired, rows, &mut state).await?;
         if place == LookupPlace::Replaced {
             return Ok(None);
         }
-        self.locator.check_places(clearance, desired, rows, &mut state).await?;
+        self.locator.check_places(caller, desired, rows, &mut state).await?;
         match state.places.found.remove(target) {
             Some(PlaceFinding::Unverified(failure)) => Ok(Some(failure)),
             Some(PlaceFinding::Arrived(arrival))
                 if arrival.reason == crate::locate::places::Reason::TakenOver =>
             {
                 // A takeover needs the permission to change the target.
-                clearance.authorise(Effect::ChangeTarget(target.to_owned()).into()).await?;
-                if clearance.may_connect() {
-                    Ok(None)
-                } else {
-                    Err(clearance.refusal_to_connect(target).await?)
-                }
+                caller.authorise(Effect::ChangeTarget(target.to_owned()).into()).await?;
+                if caller.may_connect() { Ok(None) } else { Err(caller.refusal_to_connect(target).await?) }
             }
             _ => Ok(None),
         }

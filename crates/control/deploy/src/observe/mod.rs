@@ -11,7 +11,7 @@ pub mod remains;
 pub(crate) mod reveal;
 mod reverted;
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::authorise::host::HostChecker;
 use crate::locate::Locator;
 use crate::locate::relocations::Relocations;
@@ -46,23 +46,23 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub async fn observe(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         rows: &[Row],
         all: &[Row],
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        self.observe_with(clearance, project, rows.to_vec(), all, Share::Whole).await
+        self.observe_with(caller, project, rows.to_vec(), all, Share::Whole).await
     }
 
     /// Those of the `wanted` secrets that a row stores, or that a read of its object returns.
     pub async fn sent_secrets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         row: &Row,
         wanted: Vec<Digest>,
     ) -> Vec<(Digest, Secret<Json>)> {
-        self.engine.sent_secrets(project, &clearance.actor, row, wanted).await
+        self.engine.sent_secrets(project, &caller.actor, row, wanted).await
     }
 
     /// Like [`observe`](Self::observe), but uses the given share of the providers' rate limits.
@@ -71,18 +71,18 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub fn observe_with<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &'a ProjectId,
         live: Vec<Row>,
         all: &'a [Row],
         share: Share,
     ) -> BoxFuture<'a, Result<BTreeMap<RowId, Observation>, ControlError>> {
         Box::pin(async move {
-            let mut request = self.locator.observing(clearance, project, live, all, share);
+            let mut request = self.locator.observing(caller, project, live, all, share);
             // Reads at a target that leads elsewhere, or that cannot be verified, are reported as failed.
             let unproven = self.keep_in_place(&mut request).await;
             let mut seen =
-                self.observe_into(clearance, project, request.rows, all, share, &Arc::default()).await?;
+                self.observe_into(caller, project, request.rows, all, share, &Arc::default()).await?;
             unproven.mark(&mut seen);
             Ok(seen)
         })
@@ -95,7 +95,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_into(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         mut live: Vec<Row>,
         all: &[Row],
@@ -111,13 +111,13 @@ impl Observer {
             row.current.as_ref().is_some_and(|object| self.services.catalog.is_outside(&object.type_name))
         };
         let goes_outside = live.iter().any(is_outside);
-        let request = self.locator.observing(clearance, project, live, all, share);
+        let request = self.locator.observing(caller, project, live, all, share);
         if goes_outside {
             // Spare reads are slow by design, so they get their own quota and the caller's plans do not queue
             // behind them.
             let slot = match share {
-                Share::Whole => self.handler_limits.enter(&clearance.owner)?,
-                Share::Spare => self.handler_limits.enter(&format!("{}/spare", clearance.owner).into())?,
+                Share::Whole => self.handler_limits.enter(&caller.owner)?,
+                Share::Spare => self.handler_limits.enter(&format!("{}/spare", caller.owner).into())?,
             };
             return Ok(slot.read_batch(self.engine.observe_into(request, fresh)).await);
         }
@@ -132,7 +132,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub async fn observe_as_declared(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &Desired,
         relocations: &Relocations,
         mut live: Vec<Row>,
@@ -171,17 +171,17 @@ impl Observer {
             let (mut rows, others): (Vec<Row>, Vec<Row>) =
                 live.extract_if(.., is_there).partition(takes_part_in_planning);
             let as_stored =
-                self.observe_into(clearance, project, others.clone(), all, Share::Whole, fresh).await?;
+                self.observe_into(caller, project, others.clone(), all, Share::Whole, fresh).await?;
             rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
             seen.extend(as_stored);
             if !rows.is_empty() {
                 let _stage = Stage::for_rows("observe", &rows);
-                let request = self.locator.observing(clearance, project, rows, &[], Share::Whole);
+                let request = self.locator.observing(caller, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
-                seen.extend(self.handler_limits.enter(&clearance.owner)?.read_batch(reading).await);
+                seen.extend(self.handler_limits.enter(&caller.owner)?.read_batch(reading).await);
             }
         }
-        seen.extend(self.observe_into(clearance, project, live, all, Share::Whole, fresh).await?);
+        seen.extend(self.observe_into(caller, project, live, all, Share::Whole, fresh).await?);
         unproven.mark(&mut seen);
         Ok(seen)
     }

@@ -3,7 +3,7 @@
 //! An object anywhere else is another object, so the result there is "could not be read", and never "deleted" or
 //! "unchanged".
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::locate::places::{PlaceFinding, Places};
 use crate::observe::Observer;
 use formwork_core_model::{Failure, Observation, Row, RowId};
@@ -77,7 +77,7 @@ impl Observer {
     /// The store fails.
     pub async fn discover(
         &self,
-        _: &Clearance,
+        _: &AuthorisedCaller,
         request: DiscoverRequest,
     ) -> Result<Discoveries, ControlError> {
         let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };

@@ -4,7 +4,7 @@
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::locate::relocations::Relocations;
 use crate::locate::scopes::{ACTOR, recorded};
 use crate::observe::Observer;
@@ -41,7 +41,7 @@ pub struct RelocationReads<'a> {
 /// One round of checks.
 struct RelocationCheck<'a> {
     observer: &'a Observer,
-    clearance: &'a Clearance,
+    caller: &'a AuthorisedCaller,
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
     may_connect: bool,
@@ -59,7 +59,7 @@ impl Observer {
     /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
     pub async fn relocate(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         desired: &mut Desired,
         rows: &[Row],
         known: &KnownStacks,
@@ -67,7 +67,7 @@ impl Observer {
         reads: RelocationReads<'_>,
     ) -> Result<(), ControlError> {
         let RelocationReads { observed, fresh } = reads;
-        self.admit_targets(clearance, desired, rows, state).await?;
+        self.admit_targets(caller, desired, rows, state).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -90,7 +90,7 @@ impl Observer {
                 watched: &[],
             });
             // A move can give a reference in a target another value.
-            self.admit_targets(clearance, desired, rows, state).await?;
+            self.admit_targets(caller, desired, rows, state).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,
@@ -102,15 +102,8 @@ impl Observer {
             let project = &desired.project;
             let may_connect = state.may_connect;
             let take_over = state.take_over;
-            let check = RelocationCheck {
-                observer: self,
-                clearance,
-                project,
-                endpoints,
-                may_connect,
-                take_over,
-                fresh,
-            };
+            let check =
+                RelocationCheck { observer: self, caller, project, endpoints, may_connect, take_over, fresh };
             is_open = check.check_target_moves(&mut state.facts, observed).await?;
             if !is_open {
                 in_place =
@@ -129,7 +122,7 @@ impl Observer {
                 }
             }
         }
-        self.locator.check_places(clearance, desired, rows, state).await
+        self.locator.check_places(caller, desired, rows, state).await
     }
 }
 
@@ -439,7 +432,7 @@ impl RelocationCheck<'_> {
             && !blank.is_empty()
         {
             let request =
-                self.observer.locator.observing(self.clearance, self.project, blank, &[], Share::Whole);
+                self.observer.locator.observing(self.caller, self.project, blank, &[], Share::Whole);
             let endpoint = Endpoint::from(old.clone());
             at_old =
                 progress::during(Phase::Checking, self.observer.engine.observe_at(request, &endpoint, None))
@@ -457,7 +450,7 @@ impl RelocationCheck<'_> {
             NewEndpoint::Declared(endpoint)
                 if !self.may_connect && !self.endpoints.is_open_to_planners(endpoint) =>
             {
-                Err(self.clearance.refusal_to_connect(endpoint.row.label.as_str()).await?)
+                Err(self.caller.refusal_to_connect(endpoint.row.label.as_str()).await?)
             }
             NewEndpoint::Stored(endpoint) | NewEndpoint::Declared(endpoint) => Ok(Some(endpoint)),
         }
@@ -472,7 +465,7 @@ impl RelocationCheck<'_> {
     /// Reads the objects of these rows through an endpoint, which need not be that of their stored target.
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
-        let request = self.observer.locator.observing(self.clearance, self.project, rows, &[], Share::Whole);
+        let request = self.observer.locator.observing(self.caller, self.project, rows, &[], Share::Whole);
         self.observer.engine.locate_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 

@@ -3,7 +3,7 @@
 //! A provider may report a file as gone if it was deleted, if it was edited, and if this checkout never had it. Its
 //! remains tell these apart: none, the file's content or its checksum, or the mark of an unwritten object.
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::locate::relocations::Relocations;
 use crate::observe::Observer;
 use crate::observe::drift::DriftChange;
@@ -25,7 +25,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub fn remains<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         desired: &'a Desired,
         relocations: &'a Relocations,
         rows: &'a [Row],
@@ -46,7 +46,7 @@ impl Observer {
             }
             let fresh = Arc::default();
             for (row, seen) in
-                self.observe_as_declared(clearance, desired, relocations, asking, rows, &fresh).await?
+                self.observe_as_declared(caller, desired, relocations, asking, rows, &fresh).await?
             {
                 if let Observation::Present { properties, .. } = seen
                     && properties.at(&Path::of([REMAINS])).is_some()

@@ -2,7 +2,7 @@
 //! would undo such a change.
 
 use super::drift::undeclared::undeclared_drift;
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::observe::Observer;
 use crate::observe::drift::{DriftFound, ResourceDrift, describe_drift, row_drift, without_shared_values};
 use formwork_core_model::{Observation, ProjectId, Row, RowId};
@@ -21,7 +21,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub fn drift_of_rows<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &'a ProjectId,
         rows: &'a [Row],
         all: &'a [Row],
@@ -57,7 +57,7 @@ impl Observer {
             }
             // A provider plans from the private bytes of a read, which the first one did not keep.
             let fresh = Arc::<FreshPrivate>::default();
-            let again = self.observe_into(clearance, project, doubtful.clone(), all, share, &fresh).await?;
+            let again = self.observe_into(caller, project, doubtful.clone(), all, share, &fresh).await?;
             // Ask each provider to plan the row's last declaration against the live object.
             let mut asked = Vec::new();
             let mut questions = Vec::new();
@@ -80,8 +80,8 @@ impl Observer {
             let known: Vec<Row> = doubtful.iter().chain(targets).cloned().collect();
             let request = AskRequest {
                 project,
-                actor: &clearance.actor,
-                trace: clearance.trace.as_deref(),
+                actor: &caller.actor,
+                trace: caller.trace.as_deref(),
                 questions: &questions,
                 desired: None,
                 rows: &known,
@@ -91,7 +91,7 @@ impl Observer {
                 members: &[],
             };
             let answers =
-                self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(request)).await;
+                self.handler_limits.enter(&caller.owner)?.read_batch(self.engine.ask(request)).await;
             let answers: HashMap<_, _> = answers.into_iter().collect();
             for (key, row, seen) in asked {
                 let Some(opinion) = answers.get(&key) else { continue };

@@ -12,18 +12,18 @@ pub struct RequestScope {
     pub stacks: BTreeSet<StackId>,
     pub targets: BTreeSet<String>,
     /// The rows that use a generated value. Binding a property to a generator asks for its updates.
-    pub followers: BTreeSet<RowId>,
-    /// The followers that hold only that secret, and so may be replaced too.
-    pub secret_holders: BTreeSet<RowId>,
+    pub secret_consumers: BTreeSet<RowId>,
+    /// The secret consumers that hold only that secret, and so may be replaced too.
+    pub secret_only_stores: BTreeSet<RowId>,
 }
 
 impl RequestScope {
     /// Whether the request asks for a step, so that it is not a cascade.
     pub(crate) fn has(&self, step: &Step) -> bool {
         let follows_generator = matches!(step.action, Action::Update | Action::Record | Action::Resolve)
-            && step.row.existing().is_some_and(|row| self.followers.contains(row));
+            && step.row.existing().is_some_and(|row| self.secret_consumers.contains(row));
         let replaces_holder = matches!(step.action, Action::Replace | Action::Cleanup { .. })
-            && step.row.existing().is_some_and(|row| self.secret_holders.contains(row));
+            && step.row.existing().is_some_and(|row| self.secret_only_stores.contains(row));
         self.stacks.contains(&step.stack)
             || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
             || follows_generator

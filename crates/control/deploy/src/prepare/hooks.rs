@@ -1,7 +1,7 @@
 //! Completes the hooks in the plan of a destroy. That plan is made without reading any object, and from only the rows
 //! of the resources that it deletes.
 
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::prepare::{PreparedPlan, Preparer};
 use formwork_core_model::Row;
 use formwork_services::error::ControlError;
@@ -15,7 +15,7 @@ impl Preparer {
     /// `FORBIDDEN`, `RATE_LIMITED`.
     pub async fn complete_hooks(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
         stacks: &[(String, Vec<Row>)],
     ) -> Result<(), ControlError> {
@@ -27,9 +27,9 @@ impl Preparer {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        clearance.authorise_plan(&prepared.plan, &prepared.rows).await?;
+        caller.authorise_plan(&prepared.plan, &prepared.rows).await?;
         let observed =
-            self.observer.observe(clearance, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
+            self.observer.observe(caller, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
         let rows: Vec<Row> = stacks.iter().flat_map(|(_, rows)| rows).cloned().collect();
         formwork_planner::name_hooks_again(
             Arc::make_mut(&mut prepared.plan),

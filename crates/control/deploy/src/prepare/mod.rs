@@ -22,8 +22,8 @@ use crate::shared::history::state_edit::StateEdit;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::ResourceKey;
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Handover, InputLeaf, InputPart, InstanceKey, Json, Label, Observation,
-    Plan, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId,
+    Action, Diagnostic, ErrorCode, InputLeaf, InputPart, InstanceKey, Json, Label, Observation, Plan,
+    PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
@@ -42,7 +42,7 @@ pub struct PreparedPlan {
     pub hash: PlanHash,
     pub secrets: SecretSlots,
     /// The other facts that its operation needs.
-    pub handover: Handover,
+    pub attachments: PlanAttachments,
     /// The rows that the plan was made from.
     pub rows: Vec<Row>,
     pub observed: BTreeMap<RowId, Observation>,
@@ -116,7 +116,7 @@ impl PreparedPlan {
             plan,
             hash,
             secrets: SecretSlots::new(),
-            handover: Handover::default(),
+            attachments: PlanAttachments::default(),
             rows,
             observed: BTreeMap::new(),
             remains: Remains::new(),
@@ -180,7 +180,7 @@ impl Preparer {
         let PlanOutput {
             plan,
             mut secrets,
-            handover,
+            attachments,
             warnings,
             findings,
             partial_texts,
@@ -193,7 +193,7 @@ impl Preparer {
         let warnings = warnings.iter().cloned().collect();
         Ok(PreparedPlan {
             secrets,
-            handover,
+            attachments,
             warnings,
             findings,
             partial_texts,

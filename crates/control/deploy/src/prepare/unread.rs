@@ -1,7 +1,7 @@
 //! Reports the objects that a plan has not read because of `--refresh`, with the drift that the last sync found in
 //! them.
 
-use crate::consult::Consultation;
+use crate::consult::ProviderPlanCache;
 use crate::observe::drift::known_drift::KnownDrift;
 use crate::observe::drift::{DriftFound, recorded_drift};
 use crate::prepare::{PreparedPlan, Preparer};
@@ -107,11 +107,11 @@ impl Preparer {
     /// The store fails.
     pub async fn report_unread(
         &self,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
-        prepared.may_connect = !consultation.opinions.restricted;
-        let deferred = std::mem::take(&mut consultation.deferred);
+        prepared.may_connect = !provider_plan_cache.opinions.restricted;
+        let deferred = std::mem::take(&mut provider_plan_cache.deferred);
         if deferred.mode == Refresh::All {
             return Ok(());
         }

@@ -222,7 +222,7 @@ impl SentCode {
         let catalog = &self.services.catalog;
         let inventory = self.approvals.place_inventory(project, &required).await?;
         let mut places: Vec<Place> =
-            code.declared.iter().map(|config| Place::of(config, catalog.hints())).collect();
+            code.declared.iter().map(|config| Place::from_target(config, catalog.hints())).collect();
         if let Some(row) =
             inventory.targets.iter().find(|row| is_target_named(row, code.target) && row.current.is_some())
         {

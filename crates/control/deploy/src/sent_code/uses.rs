@@ -25,7 +25,7 @@ pub(crate) struct CodeUse<'a> {
 impl<'a> CodeUse<'a> {
     /// The call of a root module with these properties, on a stored target.
     pub(crate) fn of_root(stack: &'a StackId, target: &'a str, properties: &Expr) -> Self {
-        let checksum = CallView::of(properties).checksum().map(str::to_owned);
+        let checksum = CallView::new(properties).checksum().map(str::to_owned);
         Self { checksum, is_root: true, stack, target, declared: None }
     }
 
@@ -40,7 +40,7 @@ impl<'a> CodeUse<'a> {
             let target = step.target.name.as_str();
             let configures_it = |other: &&Step| other.configures_target() && other.label.as_str() == target;
             let declared = plan.steps.iter().find(configures_it).and_then(|other| other.after.as_ref());
-            let call = CallView::of(after);
+            let call = CallView::new(after);
             uses.push(Self {
                 checksum: call.checksum().map(str::to_owned),
                 is_root: call.is_root(),
@@ -63,7 +63,7 @@ impl SentCode {
     ) -> Result<(), ControlError> {
         let mut uses = Vec::new();
         for question in questions.iter().filter(|question| is_module_call(&question.type_name)) {
-            let call = CallView::of(&question.properties.planned);
+            let call = CallView::new(&question.properties.planned);
             uses.push(CodeUse {
                 checksum: call.checksum().map(str::to_owned),
                 is_root: call.is_root(),
@@ -91,7 +91,7 @@ impl SentCode {
         for (row, question) in asked.iter().filter(|(row, _)| is_module_call(&row.type_name)) {
             let ImportSource::TerraformState(instance) = &question.source else { continue };
             let properties = Stored::Plain(instance.expose()["call"]["properties"].clone());
-            let call = CallView::of(&properties);
+            let call = CallView::new(&properties);
             let Some(checksum) = call.checksum() else { continue };
             let target = row.target().map_or("", |name| name.as_str());
             let object =
@@ -114,14 +114,14 @@ impl SentCode {
 fn records_import(plan: &Plan, step: &Step) -> bool {
     let adopts_it = |other: &Step| matches!(other.action, Action::Adopt { .. }) && other.row == step.row;
     step.action == Action::Record
-        && step.after.as_ref().is_some_and(|after| CallView::of(after).checksum().is_some())
+        && step.after.as_ref().is_some_and(|after| CallView::new(after).checksum().is_some())
         && plan.steps.iter().any(adopts_it)
 }
 
 /// The checksum of the root module that a row has, if it has one.
 pub(super) fn root_checksum(row: &Row) -> Option<String> {
     let object = row.current.as_ref().filter(|_| row.is_live() && is_module_call(&row.type_name))?;
-    let call = CallView::of(&object.sent);
+    let call = CallView::new(&object.sent);
     call.sent_workspace().and(call.sent_checksum())
 }
 
@@ -132,5 +132,5 @@ pub(super) fn stored_checksums(rows: &[Row]) -> Vec<String> {
         all.extend(row.current.iter().chain(&row.deposed).map(|object| &object.sent));
         all.extend(row.intent.iter().map(|intent| &intent.sent));
     }
-    all.into_iter().filter_map(|sent| CallView::of(sent).sent_checksum()).collect()
+    all.into_iter().filter_map(|sent| CallView::new(sent).sent_checksum()).collect()
 }

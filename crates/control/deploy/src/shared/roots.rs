@@ -36,7 +36,7 @@ impl<'h> Root<'h> {
 
     /// The roots of a stored target.
     pub fn all_of(target: &Row, hints: &'h PluginHints) -> Vec<Self> {
-        Roots::of(&Place::of_row(target, hints), hints).known
+        Roots::from_place(&Place::of_row(target, hints), hints).known
     }
 
     /// Whether the native ids of a type are relative to it.
@@ -90,7 +90,7 @@ pub(crate) struct Roots<'h> {
 
 impl<'h> Roots<'h> {
     /// The directories that the settings of a place name as roots.
-    pub(crate) fn of(place: &Place, hints: &'h PluginHints) -> Self {
+    pub(crate) fn from_place(place: &Place, hints: &'h PluginHints) -> Self {
         let mut roots = Self::default();
         let Some(namespace) = &place.namespace else { return roots };
         for setting in hints.host_settings(namespace).iter().filter(|setting| !setting.root_of.is_empty()) {

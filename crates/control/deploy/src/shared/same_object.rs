@@ -15,21 +15,21 @@ pub(crate) fn compare_objects(one: &ObjectIdentity, other: &ObjectIdentity) -> C
     if (&one.provider, &one.kind) != (&other.provider, &other.kind)
         || shared().any(|(own, theirs)| tells_apart(one, own, theirs))
     {
-        Comparison::of(false, Evidence::Name)
+        Comparison::new(false, Evidence::Name)
     } else if has_same_global_id(one, other)
         || equal()
             .any(|(own, _)| own.role == AttributeRole::Id && own.value.as_str().is_some_and(is_unique_id))
     {
-        Comparison::of(true, Evidence::Id)
+        Comparison::new(true, Evidence::Id)
     } else if equal()
         .any(|(own, _)| one.is_link || matches!(own.role, AttributeRole::Id | AttributeRole::OwnName))
     {
-        Comparison::of(true, Evidence::Name)
+        Comparison::new(true, Evidence::Name)
     } else if one.has_unknown_name || other.has_unknown_name {
         Comparison::unknown(Evidence::Name)
     } else {
         // Siblings share their parents, and the names of the objects that they use.
-        Comparison::of(false, Evidence::Guess)
+        Comparison::new(false, Evidence::Guess)
     }
 }
 

@@ -37,5 +37,5 @@ pub(crate) fn is_pending_target(step: &Step) -> bool {
 /// Whether a step deletes its resource's object without replacing it, or deletes one in its group.
 pub fn deletes_for_good(plan: &Plan, step: &Step) -> bool {
     step.action == (Action::Delete { replacing: false }) && !step.is_target()
-        || GroupChanges::of(plan, step).is_some_and(|changes| changes.deleted().next().is_some())
+        || GroupChanges::from_step(plan, step).is_some_and(|changes| changes.deleted().next().is_some())
 }

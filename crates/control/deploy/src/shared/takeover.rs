@@ -29,7 +29,7 @@ impl<'a> Takeover<'a> {
         let mut takeovers = BTreeMap::new();
         let mut new = Vec::new();
         for row in created {
-            match Self::of(row, catalog) {
+            match Self::from_row(row, catalog) {
                 Some(takeover) => _ = takeovers.insert(row.id.clone(), takeover),
                 None if catalog.get(&row.type_name).is_some_and(|rules| !rules.abilities().data_source) => {
                     new.push(*row);
@@ -56,7 +56,7 @@ impl<'a> Takeover<'a> {
 
     /// Recognises a takeover from the plugin's response to the create; `None` if the create made a new object, or its
     /// plugin can put back the earlier one.
-    pub fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
+    pub fn from_row(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
         let object = row.current.as_ref()?;
         let is_lost = |replaced: &Json| !replaced.is_object();
         // The state may lack the report of the create, as it does if the response was lost.
@@ -174,7 +174,7 @@ impl<'a> Takeover<'a> {
 
 /// The properties that name an object: those in its id, or else the required ones.
 pub(crate) fn naming_paths(object: &Object, catalog: &TypeCatalog) -> Vec<Path> {
-    let name = catalog.get(&object.type_name).and_then(|rules| ObjectName::of(&*rules, object));
+    let name = catalog.get(&object.type_name).and_then(|rules| ObjectName::from_object(&*rules, object));
     name.map_or_else(|| required_paths(&object.type_name, catalog), |name| name.paths)
 }
 

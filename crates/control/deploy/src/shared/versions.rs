@@ -137,7 +137,7 @@ impl VersionKeeper {
 
     /// Fails if a newer version than the request's has written a stack.
     async fn check_not_older(&self, stack: &StackId, name: &str) -> Result<(), ControlError> {
-        let stored = self.versions().of(stack).await?;
+        let stored = self.versions().for_stack(stack).await?;
         for provider in self.versions().providers() {
             let version = provider.chosen_version();
             let Some(applied) =
@@ -181,7 +181,7 @@ impl VersionKeeper {
         let moved: BTreeSet<_> =
             moves.copied().chain(givers).filter_map(|step| step.row.existing()).collect();
         for row in part.rows.iter().filter(|row| moved.contains(&row.id)) {
-            let source = self.versions().of(&row.stack).await?;
+            let source = self.versions().for_stack(&row.stack).await?;
             if part.first_older_than(&source.applied).is_none() {
                 continue;
             }
@@ -204,7 +204,7 @@ impl VersionKeeper {
     /// Fails if the steps of a stack need a version that is not installed. A newer one may read and delete in its
     /// place. It may not write, which would lock out the stack's own project.
     async fn check_calls(&self, part: &StackPart<'_>) -> Result<(), ControlError> {
-        let stored = self.versions().of(&part.stack.id).await?;
+        let stored = self.versions().for_stack(&part.stack.id).await?;
         let is_adopted = VersionChoice::current().has_adopted(&part.stack.id);
         for provider in self.versions().providers() {
             let used = &part.used[&provider.name];
@@ -216,10 +216,10 @@ impl VersionKeeper {
                 continue;
             }
             // The needed version is missing, but the one in use may be able to delete in its place.
-            let has_stand_in = provider.plugin(used).is_some();
+            let has_substitute = provider.plugin(used).is_some();
             let needs_version = |step: &&&Step| match step.action {
                 Action::NoOp | Action::Forget => false,
-                Action::Delete { .. } | Action::Cleanup { .. } => !has_stand_in,
+                Action::Delete { .. } | Action::Cleanup { .. } => !has_substitute,
                 _ => true,
             };
             let steps: Vec<&&Step> = part.steps.iter().filter(needs_version).collect();

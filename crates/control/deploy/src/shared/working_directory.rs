@@ -22,11 +22,11 @@ pub struct WorkingDirectory {
 impl WorkingDirectory {
     /// That of this process; `None` if it was deleted.
     pub(crate) fn current() -> Option<Self> {
-        Some(Self::of(&std::env::current_dir().ok()?))
+        Some(Self::from_path(&std::env::current_dir().ok()?))
     }
 
     /// Describes a directory relative to the root of its checkout, if it is in one.
-    fn of(directory: &Path) -> Self {
+    fn from_path(directory: &Path) -> Self {
         let marked = |marker: &str| directory.ancestors().find(|ancestor| ancestor.join(marker).exists());
         let root = ROOT_MARKERS.into_iter().find_map(marked);
         let path = root.and_then(|root| directory.strip_prefix(root).ok()).unwrap_or(directory);
@@ -67,7 +67,7 @@ mod tests {
             let file = serde_json::json!({ "id": id }).to_string();
             std::fs::write(top.path().join(name).join(PROJECT_FILE), file).expect("written");
         }
-        let at = |name: &str| WorkingDirectory::of(&top.path().join(name));
+        let at = |name: &str| WorkingDirectory::from_path(&top.path().join(name));
         assert_eq!(at("first"), at("clone"));
         assert_eq!(at("first/sub"), at("clone/sub"));
         for name in ["first/sub", "other", ""] {

@@ -32,15 +32,15 @@ impl Starter {
             provenance(person_of(&*self.services.reader, principal).await?, principal, prepared, review);
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
-        let settings = StoredSettings::of(self.services.conventions, prepared);
+        let settings = StoredSettings::new(self.services.conventions, prepared);
         if !settings.is_empty() {
             entries.push(HistorySubject::Settings(&plan.project).entry(&settings));
         }
         let touched = touched(prepared, minted);
         for stack in &plan.stacks {
             entries
-                .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
-            let mut secrets = NewSecrets::of(&stack.id, &touched);
+                .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::new(plan, &stack.id, &touched)));
+            let mut secrets = NewSecrets::new(&stack.id, &touched);
             secrets.pasted = prepared.stack_secrets.concealed_digests(plan, &stack.id, &self.services.key);
             if !secrets.digests.is_empty() || !secrets.pasted.is_empty() {
                 entries.push(HistorySubject::Secrets(&stack.id).entry(&secrets));
@@ -71,7 +71,7 @@ fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRo
 /// The entry that leads from a row's new patch to its author. The mark cannot name the author, who would then be part of
 /// the plan's hash.
 fn patch_entry(row: &ChangedRow<'_>) -> Option<HistoryEntry> {
-    let latest = |metadata: &Metadata| PatchMark::of(metadata)?.numbers().pop_last();
+    let latest = |metadata: &Metadata| PatchMark::from_metadata(metadata)?.numbers().pop_last();
     let number = row.steps.iter().filter_map(|step| latest(&step.metadata)).max()?;
     let stored = row.row.filter(|row| row.current.is_some()).and_then(|row| latest(row.declared_metadata()));
     (Some(number) > stored).then(|| HistoryEntry::mark(HistorySubject::Patched(row.id, number).key()))
@@ -111,7 +111,7 @@ fn add_entries(
         Some(value)
     });
     for path in step.after.iter().flat_map(leaves) {
-        if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
+        if let Some(mut entry) = PropertyEntry::from_step(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
             prepared.stack_secrets.conceal_sides(entry.live.as_mut(), None, key);
             entries.push(HistorySubject::Property(row.id, &path).entry(&entry));

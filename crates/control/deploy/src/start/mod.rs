@@ -2,15 +2,15 @@
 
 mod emergency;
 mod history;
+mod needs_refresh;
 mod provenance;
 mod read_log;
 mod side_records;
-mod stranded;
 
 use crate::assess::assessment::GuardFacts;
 use crate::assess::locks::LockChecker;
 use crate::assess::{AssessRequest, AssessedPlan, ShownPlan};
-use crate::authorise::{Clearance, Effect, target_owner_writes};
+use crate::authorise::{AuthorisedCaller, Effect, target_owner_writes};
 use crate::locate::Locator;
 use crate::prepare::PreparedPlan;
 use crate::shared::request::Intent;
@@ -92,8 +92,8 @@ impl Starter {
         let _stage = Stage::for_plan("start", assessed.plan());
         let _phase = progress::enter(Phase::Starting);
         let AssessedPlan { mut prepared, request, mut assessment } = assessed;
-        let clearance = request.clearance;
-        if request.intent != Intent::Run || !clearance.is_for_change() {
+        let caller = request.caller;
+        if request.intent != Intent::Run || !caller.is_for_change() {
             return Err(ControlError::new(ErrorCode::InternalError, "A preview cannot start an operation."));
         }
         let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
@@ -102,7 +102,7 @@ impl Starter {
             return Ok(Started { operation: None, shown });
         }
         let facts = assessment.facts;
-        self.record_unchanged_stacks(clearance, &mut prepared).await?;
+        self.record_unchanged_stacks(caller, &mut prepared).await?;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
         if !prepared.needs_operation(self.services.conventions) {
             let records = self.side_records(&prepared, &facts, None).await?;
@@ -111,25 +111,25 @@ impl Starter {
         }
         let mut audit = audit_records(request, &operation, &shown, &facts);
         if let Some(emergency) = &facts.emergency {
-            audit.extend(self.emergency_records(clearance, emergency, &prepared.plan.project, &operation.id));
+            audit.extend(self.emergency_records(caller, emergency, &prepared.plan.project, &operation.id));
         }
-        let begin = self.begin_request(clearance, prepared, facts, &operation, audit).await?;
+        let begin = self.begin_request(caller, prepared, facts, &operation, audit).await?;
         // Planning goes on without its client, and may have taken minutes.
-        if clearance.via.cutoff.is_set() {
+        if caller.via.cutoff.is_set() {
             let message =
                 "The credential ended or lost permissions while the plan was made. Nothing was started.";
             return Err(ControlError::new(ErrorCode::Unauthorized, message));
         }
         match self.engine.begin(begin).await {
             Ok(_) => Ok(Started { operation: Some(operation.id), shown }),
-            Err(error) => Err(self.begin_error(clearance, error, &shown.plan, &operation).await),
+            Err(error) => Err(self.begin_error(caller, error, &shown.plan, &operation).await),
         }
     }
 
     /// Gathers all that is written in the transaction which begins an operation.
     async fn begin_request(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         mut prepared: PreparedPlan,
         mut facts: GuardFacts,
         operation: &NewOperation,
@@ -139,9 +139,9 @@ impl Starter {
         let minted = mint_rows(&prepared.plan);
         let review = facts.review.as_ref().map(|review| &review.record);
         let reason = facts.emergency.as_ref().map(|emergency| &emergency.reason);
-        let history = self.history_entries(clearance, &prepared, &minted, review, reason).await?;
+        let history = self.history_entries(caller, &prepared, &minted, review, reason).await?;
         if let Some(emergency) = &facts.emergency {
-            let writes = self.emergency_writes(clearance, emergency, &prepared, &operation.id).await?;
+            let writes = self.emergency_writes(caller, emergency, &prepared, &operation.id).await?;
             prepared.records.extend(writes);
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
@@ -152,39 +152,46 @@ impl Starter {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);
         }
         let PreparedPlan {
-            plan, secrets, mut handover, rows, mut records, state_edit, restore_inputs, ..
+            plan,
+            secrets,
+            mut attachments,
+            rows,
+            mut records,
+            state_edit,
+            restore_inputs,
+            ..
         } = prepared;
         records.extend(restore_inputs.map(|inputs| RestoreNote::insertion(&operation.id, &plan, inputs)));
         records.extend(side_records.into_writes());
-        handover.decided = facts.decided_objects;
-        handover.overwrites = facts.overwrites;
+        attachments.decided = facts.decided_objects;
+        attachments.overwrites = facts.overwrites;
         if let Some(review) = &mut facts.review {
             records.extend(review.mark_applied(&operation.id));
         }
         // Records that later permission checks, discovery and the run itself depend on.
-        records.extend(target_owner_writes(&plan, clearance));
+        records.extend(target_owner_writes(&plan, caller));
         records.extend(crate::shared::secrets::former_secrets::writes(
             &plan,
             &rows,
             self.services.catalog.hints(),
         ));
-        records.extend(clearance.guest_writes(&plan, &rows).await?);
-        records.extend(clearance.reach_write(&operation.id, &plan).await?);
+        records.extend(caller.guest_writes(&plan, &rows).await?);
+        records.extend(caller.reach_write(&operation.id, &plan).await?);
         records.extend(facts.unchecked_targets.write(&operation.id));
         records.extend(facts.closed_scopes.insertion(&operation.id));
         let elsewhere =
-            self.locator.owners_elsewhere(clearance, &plan, &secrets, &minted, &facts.decided_steps).await?;
+            self.locator.owners_elsewhere(caller, &plan, &secrets, &minted, &facts.decided_steps).await?;
         Ok(BeginRequest {
             id: operation.id.clone(),
             kind: operation.kind,
             project: plan.project.clone(),
-            actor: clearance.actor.clone(),
-            trace: clearance.trace.clone(),
+            actor: caller.actor.clone(),
+            trace: caller.trace.clone(),
             requires: vec![plan.project.to_string()],
             plan,
             concealed_plan: concealed_plan.map(Into::into),
             secrets,
-            handover,
+            attachments,
             rows,
             minted,
             objects: records,
@@ -199,7 +206,7 @@ impl Starter {
     /// Converts the engine's refusal to begin into the caller's error.
     async fn begin_error(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         error: BeginError,
         plan: &Plan,
         operation: &NewOperation,
@@ -213,13 +220,13 @@ impl Starter {
             }
             // Another operation started between our read of a record and our write.
             BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. })) => {
-                match self.locks.ensure_idle(clearance, &operation.stack).await {
+                match self.locks.ensure_idle(caller, &operation.stack).await {
                     Ok(()) => (operation.on_conflict)(error),
                     Err(held) => held,
                 }
             }
             BeginError::Store(StoreError::Object(error)) => (operation.on_conflict)(error),
-            error => self.locks.not_begun(clearance, error, plan).await,
+            error => self.locks.not_begun(caller, error, plan).await,
         }
     }
 
@@ -228,7 +235,7 @@ impl Starter {
     /// Its caller needs no right to apply them. The records of a stack that the caller may only plan stay as they are.
     async fn record_unchanged_stacks(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         if prepared.plan.order.is_none() {
@@ -244,7 +251,7 @@ impl Starter {
         }
         let mut open = BTreeSet::new();
         for label in labels {
-            if label == TARGET_STACK || clearance.would_allow(Effect::Stack(label.clone())).await? {
+            if label == TARGET_STACK || caller.would_allow(Effect::Stack(label.clone())).await? {
                 open.insert(label);
             }
         }
@@ -293,8 +300,8 @@ fn audit_records(
     } else {
         serde_json::json!({ "actions": facts.required_actions })
     };
-    let mut records = request.clearance.permits().records(operation.stack.as_str(), &detail, actions);
-    records.extend(request.clearance.secret_records());
+    let mut records = request.caller.permits().records(operation.stack.as_str(), &detail, actions);
+    records.extend(request.caller.secret_records());
     records
 }
 

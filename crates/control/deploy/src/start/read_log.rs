@@ -146,7 +146,7 @@ impl<'a> StackPlan<'a> {
         }
         let pinned = if is_module_call(type_name) { None } else { self.pinned(type_name) };
         let Some(pinned) = pinned else {
-            return PlanningBasis::of(&self.starter.services.catalog, type_name, target, config);
+            return PlanningBasis::from_target(&self.starter.services.catalog, type_name, target, config);
         };
         let provider_version = pinned.provider_version.as_deref();
         pinned.abilities.plans.then(|| PlanningBasis::new(type_name, provider_version, target, config))
@@ -225,7 +225,7 @@ impl Starter {
     ) -> Result<BTreeMap<StackId, RevisedLog>, ControlError> {
         let mut revised = BTreeMap::new();
         for part in StackPlan::all(self, prepared, beginning) {
-            let (stored, original) = ReadLog::of(&*self.services.reader, part.stack).await?;
+            let (stored, original) = ReadLog::for_stack(&*self.services.reader, part.stack).await?;
             let mut log = stored.clone();
             part.update(&mut log);
             if log != stored {

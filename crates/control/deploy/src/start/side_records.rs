@@ -34,7 +34,7 @@ impl Starter {
     ) -> Result<SideRecords, ControlError> {
         let plan = &prepared.plan;
         let minted = beginning.map_or(&[][..], |beginning| beginning.minted);
-        let mut places = self.stranded_writes(prepared, &facts.places).await?;
+        let mut places = self.needs_refresh_writes(prepared, &facts.places).await?;
         places.extend(self.locator.place_writes(plan, &prepared.rows, &facts.places, minted).await?);
         for (target, record) in &facts.displacements {
             places.extend(record.writes(&plan.project, target));

@@ -22,7 +22,7 @@ pub struct JobPerson {
 
 impl JobPerson {
     /// The person that a job's claims name; `None` if they name nobody.
-    pub fn of(job: &SignedOn) -> Option<Self> {
+    pub fn from_job(job: &SignedOn) -> Option<Self> {
         let id = job.first_of(&ID);
         Some(Self {
             issuer: job.first_of(&["iss"])?.to_owned(),
@@ -87,7 +87,7 @@ mod tests {
     use serde_json::json;
 
     fn person(token: &Json) -> Option<JobPerson> {
-        JobPerson::of(&SignedOn::of_job("idp_1", token.as_object().expect("an object")))
+        JobPerson::from_job(&SignedOn::of_job("idp_1", token.as_object().expect("an object")))
     }
 
     #[test]

@@ -32,7 +32,7 @@ const fn text(name: &'static str) -> Field {
     Field { name, values: Values::Text }
 }
 
-const fn of(name: &'static str, values: Values) -> Field {
+const fn field(name: &'static str, values: Values) -> Field {
     Field { name, values }
 }
 
@@ -45,9 +45,9 @@ pub const RESOURCES: Vocabulary = Vocabulary {
         text("label"),
         text("target"),
         text("native_id"),
-        of("managed", BOOLEAN),
+        field("managed", BOOLEAN),
         text("tag"),
-        of("default", BOOLEAN),
+        field("default", BOOLEAN),
     ],
 };
 
@@ -60,7 +60,7 @@ pub const DESTROYABLE: Vocabulary = Vocabulary {
         text("label"),
         text("target"),
         text("native_id"),
-        of("managed", Values::Fixed("only managed resources can be destroyed")),
+        field("managed", Values::Fixed("only managed resources can be destroyed")),
     ],
 };
 
@@ -70,10 +70,10 @@ pub const COMMANDS: Vocabulary = Vocabulary {
     fields: &[
         text("id"),
         text("client"),
-        of("command", Values::OneOf(&["apply", "destroy"])),
-        of("status", Values::OneOf(&["NotStarted", "InProgress", "Success", "Failed", "Canceled"])),
+        field("command", Values::OneOf(&["apply", "destroy"])),
+        field("status", Values::OneOf(&["NotStarted", "InProgress", "Success", "Failed", "Canceled"])),
         text("stack"),
-        of("managed", BOOLEAN),
+        field("managed", BOOLEAN),
     ],
 };
 
@@ -83,8 +83,8 @@ pub const TARGETS: Vocabulary = Vocabulary {
     fields: &[
         text("label"),
         text("namespace"),
-        of("discoverable", BOOLEAN),
-        of("health", Values::OneOf(&["unknown", "reachable", "unreachable", "reap-pending", "reaped"])),
+        field("discoverable", BOOLEAN),
+        field("health", Values::OneOf(&["unknown", "reachable", "unreachable", "reap-pending", "reaped"])),
     ],
 };
 

@@ -71,7 +71,7 @@ impl Query {
     /// # Errors
     /// `VALIDATION_FAILED` with the position of the first error.
     pub fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Self, ControlError> {
-        parse::parse(text, vocabulary).map_err(|error| error.of(text))
+        parse::parse(text, vocabulary).map_err(|error| error.located_in(text))
     }
 
     /// Parses an optional query. A missing one matches every record.

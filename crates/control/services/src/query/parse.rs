@@ -34,7 +34,7 @@ impl SyntaxError {
     }
 
     /// Converts the error to a diagnostic that is located in the query `text`.
-    pub(super) fn of(self, text: &str) -> ControlError {
+    pub(super) fn located_in(self, text: &str) -> ControlError {
         let message = "The query is invalid.";
         let (line, column) = position(text, self.at.start);
         let (end_line, end_column) = position(text, self.at.end);

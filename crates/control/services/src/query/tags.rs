@@ -13,7 +13,7 @@ pub struct Tags(BTreeMap<String, String>);
 
 impl Tags {
     /// The tags in an object's properties.
-    pub fn of(properties: &Stored) -> Self {
+    pub fn from_properties(properties: &Stored) -> Self {
         let mut tags = Self::default();
         for property in PROPERTIES {
             match properties.at(&Path::of([property])).as_ref().map(Stored::masked) {
@@ -37,8 +37,8 @@ impl Tags {
 
     /// The tags of a managed object, including those that its provider has added.
     pub fn of_object(object: &Object) -> Self {
-        let mut tags = Self::of(&object.sent);
-        tags.inherit(&Self::of(&object.echo));
+        let mut tags = Self::from_properties(&object.sent);
+        tags.inherit(&Self::from_properties(&object.echo));
         tags
     }
 

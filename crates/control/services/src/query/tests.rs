@@ -72,7 +72,7 @@ fn terms_name_fields_and_all_fields_must_pass() {
 fn tags_of_one_key_are_alternatives_and_every_key_must_match() {
     let properties =
         serde_json::json!({ "tags": { "app": "shop" }, "Tags": [{ "Key": "env", "Value": "prod" }] });
-    let values = Tags::of(&formwork_core_model::Stored::Plain(properties)).field_values();
+    let values = Tags::from_properties(&formwork_core_model::Stored::Plain(properties)).field_values();
     let tagged = Record(BTreeMap::from([("tag", values.into_iter().map(Cow::into_owned).collect())]));
     for (text, expected) in [
         ("tag:app", true),

@@ -1,10 +1,10 @@
 //! The context that all use cases share, and its parts.
 
-pub mod attendance;
 pub mod blocking;
 pub mod conventions;
 pub mod engine;
 pub mod notifier;
+pub mod pending_restores;
 pub mod rule_engine;
 pub mod tally;
 
@@ -29,7 +29,7 @@ use std::sync::Arc;
 pub struct Services {
     pub reader: Arc<dyn Reader>,
     pub runs: RunningOperations,
-    pub attendance: Arc<attendance::Attendance>,
+    pub pending_restores: Arc<pending_restores::PendingRestores>,
     pub providers: ProviderReads,
     pub registry: Arc<Registry>,
     pub conventions: &'static dyn StackConventions,

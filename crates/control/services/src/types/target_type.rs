@@ -77,7 +77,7 @@ impl TypeRules for TargetRules {
 
     /// Reports an invalid namespace, a declared `reaped`, and each string with an embedded secret.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
-        if let Some(text) = TargetView::of(properties).namespace()
+        if let Some(text) = TargetView::new(properties).namespace()
             && !is_namespace(text)
         {
             context.report(&Path::of([PLUGIN_NAMESPACE]), |path| {
@@ -110,7 +110,7 @@ impl TypeRules for TargetRules {
     /// The configuration values whose keys look like credentials.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let mut found = Vec::new();
-        if let Some(config) = TargetView::of(properties).config() {
+        if let Some(config) = TargetView::new(properties).config() {
             collect_credentials(&config, &config_path(), &mut found);
         }
         found

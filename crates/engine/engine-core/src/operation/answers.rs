@@ -14,7 +14,7 @@ impl Operation {
     /// success. Answers to a finished step are ignored, except for a success that resolves an unknown
     /// outcome.
     pub(super) fn on_answer(&mut self, now: Timestamp, call: CallId, answer: Answer) {
-        let key = TrackKey::of(call.step, call.kind);
+        let key = TrackKey::from_intent(call.step, call.kind);
         let Some(track) = self.progress.facts.track(key) else { return };
         if self.progress.kind(key) != call.kind || call.attempt > track.attempt {
             return;

@@ -95,7 +95,7 @@ impl Operation {
 
     /// Reports the lines of an unfinished call's log.
     pub(super) fn on_logged(&mut self, now: Timestamp, call: CallId, notes: &[String]) {
-        let key = TrackKey::of(call.step, call.kind);
+        let key = TrackKey::from_intent(call.step, call.kind);
         if self
             .progress
             .facts
@@ -110,7 +110,7 @@ impl Operation {
 
     /// Reports the provider's progress note for an unfinished call, each time it changes.
     pub(super) fn on_note(&mut self, now: Timestamp, call: CallId, note: &str) {
-        let key = TrackKey::of(call.step, call.kind);
+        let key = TrackKey::from_intent(call.step, call.kind);
         let Some(track) = self.progress.facts.track(key).filter(|track| track.attempt == call.attempt) else {
             return;
         };

@@ -16,7 +16,6 @@ mod step;
 mod stop;
 
 use crate::batch::Draft;
-use crate::bystanders::BystanderCheck;
 use crate::call::CallBuilder;
 use crate::durable_state::TrackKey;
 use crate::edits::Edits;
@@ -30,6 +29,7 @@ use crate::row_locks::RowLocks;
 use crate::schedule::Schedule;
 use crate::side_effects::SideEffectReads;
 use crate::stack_outcomes::{self, StackOutcome};
+use crate::surviving_objects::SurvivingObjectCheck;
 use crate::values::Values;
 use crate::{
     Act, Batch, Input, Limits, Opening, OperationSpec, TimerKey, TypeLimits, Waiting, events, finish,
@@ -77,7 +77,7 @@ pub struct Operation {
     /// The number of consecutive polls of each call that were answered with `SERVICE_UNAVAILABLE`.
     poll_outages: BTreeMap<TrackKey, u32>,
     undoing: Rollback,
-    bystanders: BystanderCheck,
+    surviving_objects: SurvivingObjectCheck,
     side_effects: SideEffectReads,
     /// The batch that the current input is producing.
     out: Draft,
@@ -122,7 +122,7 @@ impl Operation {
             notes: BTreeMap::new(),
             poll_outages: BTreeMap::new(),
             undoing: Rollback::default(),
-            bystanders: BystanderCheck::default(),
+            surviving_objects: SurvivingObjectCheck::default(),
             side_effects: SideEffectReads::NotStarted,
             out: Draft::default(),
             progress,
@@ -147,9 +147,9 @@ impl Operation {
         self.hints = hints;
     }
 
-    /// Changes the number of slots, from the next input on. Steps in progress keep theirs.
-    pub fn set_slots(&mut self, slots: usize) {
-        self.limits.concurrency = slots;
+    /// Changes the number of step permits, from the next input on. Steps in progress keep theirs.
+    pub fn set_permits(&mut self, permits: usize) {
+        self.limits.concurrency = permits;
     }
 
     /// Sets the limits of a type's calls. They are not journaled, so the driver sets them again after a
@@ -196,10 +196,12 @@ impl Operation {
             Input::Noted { call, note } => self.on_note(now, call, &note),
             Input::Logged { call, notes } => self.on_logged(now, call, &notes),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
-            Input::OwnersFound { step, kind, found } => self.on_owners(now, TrackKey::of(step, kind), found),
-            Input::BystandersChecked(damage) => self.bystanders.on_checked(damage),
+            Input::OwnersFound { step, kind, found } => {
+                self.on_owners(now, TrackKey::from_intent(step, kind), found)
+            }
+            Input::SurvivingObjectsChecked(damage) => self.surviving_objects.on_checked(damage),
             Input::SideEffectsRead(effects) => self.on_side_effects(now, effects),
-            Input::PermitGranted { step, kind } => self.on_permit(now, TrackKey::of(step, kind)),
+            Input::PermitGranted { step, kind } => self.on_permit(now, TrackKey::from_intent(step, kind)),
             Input::Answered { call, answer } => self.on_answer(now, call, answer),
             Input::TimerDue(timer) => self.on_timer(now, timer),
             Input::Cancel { force } => self.on_cancel(now, force),
@@ -212,20 +214,20 @@ impl Operation {
     fn on_timer(&mut self, now: Timestamp, timer: TimerKey) {
         match timer {
             TimerKey::Retry(step, kind) => {
-                let key = TrackKey::of(step, kind);
+                let key = TrackKey::from_intent(step, kind);
                 if matches!(self.live.state(key), Some(Activity::Backoff)) {
                     self.live.take(key);
                     self.live.again.insert(key);
                 }
             }
             TimerKey::Poll(step, kind) => {
-                let key = TrackKey::of(step, kind);
+                let key = TrackKey::from_intent(step, kind);
                 if matches!(self.live.state(key), Some(Activity::PollPause)) {
                     self.poll(now, key);
                 }
             }
             TimerKey::Resolve(step, kind) => {
-                let key = TrackKey::of(step, kind);
+                let key = TrackKey::from_intent(step, kind);
                 match self.live.state(key) {
                     Some(Activity::Doubt) => self.resolve(now, key),
                     Some(Activity::CheckPause(failure)) => {
@@ -248,13 +250,13 @@ impl Operation {
             self.on_blocked(now, blocked);
             return true;
         }
-        if self.slot_free()
+        if self.has_free_permit()
             && let Some(key) = self.live.again.pop_first()
         {
             self.dispatch_again(now, key);
             return true;
         }
-        if let Some(step) = self.schedule.next(self.slot_free()) {
+        if let Some(step) = self.schedule.next(self.has_free_permit()) {
             self.begin(now, step);
             return true;
         }
@@ -284,13 +286,13 @@ impl Operation {
         if self.schedule.open > 0
             || !idle
             || self.undo_is_open()
-            || self.bystanders.delays_finish(&self.progress, &mut self.out.then)
-            || self.side_effects.delays_finish(&self.progress, &self.bystanders, &mut self.out.then)
+            || self.surviving_objects.delays_finish(&self.progress, &mut self.out.then)
+            || self.side_effects.delays_finish(&self.progress, &self.surviving_objects, &mut self.out.then)
         {
             return false;
         }
         let (status, failure) =
-            finish::final_result(&self.progress, &self.recovery, self.bystanders.damage());
+            finish::final_result(&self.progress, &self.recovery, self.surviving_objects.damage());
         let failure = failure.map(|failure| self.recovery.mention_kept(failure));
         self.record(now, Entry::Finished { status, failure: failure.clone() });
         let ended = match status {
@@ -322,8 +324,8 @@ impl Operation {
         std::mem::take(&mut self.out).into_batch(&self.progress.rows)
     }
 
-    fn slot_free(&self) -> bool {
-        self.live.has_free_slot(self.limits.concurrency)
+    fn has_free_permit(&self) -> bool {
+        self.live.has_free_permit(self.limits.concurrency)
     }
 
     fn values(&self) -> Values<'_> {
@@ -375,7 +377,7 @@ impl Operation {
 
     /// The stacks whose work stands, once the operation has failed.
     pub fn stack_outcomes(&self) -> BTreeMap<StackId, StackOutcome> {
-        stack_outcomes::of(&self.progress, &self.schedule.barriers)
+        stack_outcomes::from_progress(&self.progress, &self.schedule.barriers)
     }
 
     /// Its id.

@@ -118,10 +118,15 @@ impl Operation {
         let Some(step) = plan.step(step) else { return };
         let Some(Activity::Reading(prepared)) = self.live.take(key) else { return };
         match answer {
-            ReadAnswer::Present { properties, mark } => {
+            ReadAnswer::Present { properties, fingerprint } => {
                 let object = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
                 let sent = object.map(|object| &object.sent);
-                let reread = Reread { seen: &properties, mark: &mark, sent, sending: Some(&prepared.sent) };
+                let reread = Reread {
+                    seen: &properties,
+                    fingerprint: &fingerprint,
+                    sent,
+                    sending: Some(&prepared.sent),
+                };
                 let moved = reread::has_drifted(&self.progress, step, reread)
                     || reading::loses_new_content(&self.progress, &self.hints, step, &properties);
                 self.on_object_present(now, &plan, step, *prepared, properties, moved);

@@ -3,7 +3,7 @@
 use super::Operation;
 use crate::durable_state::{CancelMode, Phase, Track, TrackKey};
 use crate::live::Activity;
-use crate::withholding::Withholding;
+use crate::unconfirmed_deletes::UnconfirmedDeletes;
 use crate::{Act, Batch, OperationSpec, PendingUndo, ReplayError, Timer, TimerKey, needed};
 use formwork_core_model::{Entry, ErrorCode, Failure, JournalEntry, RowId, Step, StepId, Timestamp, Undo};
 use std::collections::BTreeSet;
@@ -99,7 +99,7 @@ impl Operation {
     /// Forbids all deletes, replacements and imports, except for the undos of these steps. Call this between
     /// [`replay`](Self::replay) and [`resume`](Self::resume).
     pub fn withhold_deletes(&mut self, confirmed_undos: BTreeSet<StepId>) {
-        self.recovery.withholding = Some(Withholding::new(confirmed_undos));
+        self.recovery.unconfirmed_deletes = Some(UnconfirmedDeletes::new(confirmed_undos));
     }
 
     /// The deletes of the rollback that is due; none if no rollback is. `is_canceled` says that a cancel is requested

@@ -249,7 +249,7 @@ impl Operation {
             }
             return is_drained;
         }
-        if !self.slot_free() {
+        if !self.has_free_permit() {
             return false;
         }
         let Some(step) = self.undoing.next_undo() else { return false };

@@ -26,7 +26,8 @@ impl Values<'_> {
         let Some(inputs) = &step.inputs else { return true };
         let Some(object) = &row.current else { return true };
         // A replacement has the declared values at ignored paths, but they are no reason for it.
-        let ignored = IgnoredChanges::of(&step.metadata).zip(self.progress.pinned(&step.type_name));
+        let ignored =
+            IgnoredChanges::from_metadata(&step.metadata).zip(self.progress.pinned(&step.type_name));
         let compared = ignored
             .map(|(ignored, pinned)| ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
         let now = compared.as_ref().unwrap_or(&prepared.sent);

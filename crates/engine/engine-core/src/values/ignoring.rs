@@ -13,7 +13,7 @@ use std::convert::Infallible;
 /// The ignored changes of a step that leaves its object in place.
 pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
     match step.action {
-        Action::Update | Action::Record => IgnoredChanges::of(&step.metadata),
+        Action::Update | Action::Record => IgnoredChanges::from_metadata(&step.metadata),
         _ => None,
     }
 }
@@ -45,7 +45,7 @@ impl Values<'_> {
         prepared: ResolvedProperties,
     ) -> ResolvedProperties {
         let ignored = match step.action {
-            Action::Resolve => IgnoredChanges::of(row.declared_metadata()),
+            Action::Resolve => IgnoredChanges::from_metadata(row.declared_metadata()),
             _ => ignored_by(step),
         };
         let Some(ignored) = ignored else { return prepared };

@@ -1,6 +1,6 @@
 //! Handles steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
 //!
-//! A secret's mark is the digest by which the resources that refer to it notice a change.
+//! A secret's fingerprint is the digest by which the resources that refer to it notice a change.
 //!
 //! A `Record` step changes only the state. To conceal a value is to replace it with its digest.
 
@@ -64,10 +64,10 @@ impl Values<'_> {
         adjusted.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
     }
 
-    /// Sets the marks that the object of a step's outcome keeps from the row's previous version of the same object.
+    /// Sets the fingerprints that the object of a step's outcome keeps from the row's previous version of the same object.
     ///
-    /// The mark of a secret is made from all sent values. A new mark looks like a new secret to the resources that use
-    /// it, so a secret that has certainly not changed keeps its mark.
+    /// The fingerprint of a secret is made from all sent values. A new fingerprint looks like a new secret to the resources that use
+    /// it, so a secret that has certainly not changed keeps its fingerprint.
     pub(crate) fn follow_marking(&self, step: &Step, outcome: &mut Outcome) {
         let Some(row) = self.progress.row_for(&step.row) else { return };
         let (object, is_record) = match outcome {
@@ -102,25 +102,28 @@ impl Values<'_> {
             {
                 let path = Path::of([name]);
                 if object.sent.at(&path).is_none() {
-                    object
-                        .kept_marks
-                        .extend(row.secret_mark(self.key, &path).map(|mark| (path.pointer(), mark)));
+                    object.kept_marks.extend(
+                        row.secret_fingerprint(self.key, &path)
+                            .map(|fingerprint| (path.pointer(), fingerprint)),
+                    );
                 }
             }
         }
         for path in &step.unchanged {
-            object.kept_marks.extend(row.secret_mark(self.key, path).map(|mark| (path.pointer(), mark)));
+            object.kept_marks.extend(
+                row.secret_fingerprint(self.key, path).map(|fingerprint| (path.pointer(), fingerprint)),
+            );
         }
         for path in secrets {
             let digest = secret_at(&object.sent, &path);
-            let mark = match secret_at(&before.sent, &path) {
+            let fingerprint = match secret_at(&before.sent, &path) {
                 // The value was plaintext before. The resources that refer to it have that plaintext, which can be
                 // compared only with the value's own digest.
                 None if before.sent.at(&path).is_some() => digest,
-                earlier if earlier == digest => row.secret_mark(self.key, &path),
+                earlier if earlier == digest => row.secret_fingerprint(self.key, &path),
                 _ => None,
             };
-            object.kept_marks.extend(mark.map(|mark| (path.pointer(), mark)));
+            object.kept_marks.extend(fingerprint.map(|fingerprint| (path.pointer(), fingerprint)));
         }
     }
 

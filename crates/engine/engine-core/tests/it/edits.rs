@@ -21,8 +21,8 @@ fn moving() -> World {
 
 /// Runs the plan in a process that finds only the start in the journal.
 fn resumed(world: &World, tell: impl FnOnce(&mut Operation)) -> Run {
-    let opened = Run::begin(world, Provider::of(world));
-    let mut run = Run::recovered_with(world, &opened, 1, Provider::of(world), tell);
+    let opened = Run::begin(world, Provider::from_world(world));
+    let mut run = Run::recovered_with(world, &opened, 1, Provider::from_world(world), tell);
     run.finish();
     run
 }

@@ -35,7 +35,8 @@ fn failed_rollout() -> (World, Provider) {
     let row = world.existing("web", json!({}));
     let web = world.update("web", &row, json!({}), &[0, 1, 2, 3]);
     declare(web, json!({"size": [{"secretRef": {"name": "key"}}]}));
-    let provider = Provider::of(&world).on("web", "update", &[Reply::SlowThenFail(1, Code::InvalidRequest)]);
+    let provider =
+        Provider::from_world(&world).on("web", "update", &[Reply::SlowThenFail(1, Code::InvalidRequest)]);
     (world, provider)
 }
 
@@ -80,7 +81,8 @@ fn a_replacement_keeps_the_objects_that_it_refers_to() {
     step.action = Action::Replace;
     step.references.push(referred);
     world.create("bad", &[]).after_steps.push(formwork_core_model::StepId(1));
-    let run = world.run(Provider::of(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
+    let run =
+        world.run(Provider::from_world(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
     assert_eq!(kept(&run), ["old", "referred"]);
 }
 
@@ -95,7 +97,8 @@ fn an_unchanged_object_keeps_the_ones_that_it_names_and_their_hooks_do_not_run()
     world.create("last", &[0]).hooks =
         Some(Box::new(StepHooks { on_failure: vec![hook], ..StepHooks::default() }));
     world.create("bad", &[1, 2]);
-    let run = world.run(Provider::of(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
+    let run =
+        world.run(Provider::from_world(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
     assert_eq!(kept(&run), ["data", "last"]);
     assert!(notes(&run).contains(&"kept, because its hooks must not run while `data` stays."));
 }

@@ -30,7 +30,7 @@ fn replacement(world: &mut World) -> formwork_core_model::RowRef {
 fn a_discovered_replacement_repoints_dependents_before_the_old_object_goes() {
     let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
     replacement(&mut world);
-    let run = world.run(Provider::of(&world).on("a", "update", &[Reply::Another("a-new")]));
+    let run = world.run(Provider::from_world(&world).on("a", "update", &[Reply::Another("a-new")]));
     assert_eq!(run.status(), (OperationStatus::Succeeded, None));
     assert_eq!(run.provider.log, ["update a-new", "update b-0", "cleanup a-0"]);
     assert_eq!(run.provider.objects["b-0"], json!({"ref0": "a-new"}));
@@ -46,7 +46,7 @@ fn a_discovered_replacement_repoints_dependents_before_the_old_object_goes() {
 fn an_update_in_place_makes_its_conditions_no_ops() {
     let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
     replacement(&mut world);
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(run.provider.log, ["update a-0"]);
     assert_eq!(run.ends(), ["a update succeeded", "b no-op succeeded", "operation succeeded"]);
 }
@@ -67,7 +67,7 @@ fn a_conditional_delete_first_replacement_deletes_only_if_a_reference_has_change
         create.when = when;
         create.inputs = Some(Inputs::object([("ref0".into(), reference(&on))].into_iter().collect()));
 
-        let run = world.run(Provider::of(&world).on("a", "update", replies));
+        let run = world.run(Provider::from_world(&world).on("a", "update", replies));
         assert_eq!(run.status(), (OperationStatus::Succeeded, None));
         assert_eq!(run.provider.log, log);
     }
@@ -77,7 +77,7 @@ fn a_conditional_delete_first_replacement_deletes_only_if_a_reference_has_change
 fn a_failed_cleanup_leaves_the_deploy_succeeded_with_a_bag() {
     let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
     replacement(&mut world);
-    let provider = Provider::of(&world).on("a", "update", &[Reply::Another("a-new")]).on(
+    let provider = Provider::from_world(&world).on("a", "update", &[Reply::Another("a-new")]).on(
         "a",
         "cleanup",
         &[Reply::Fail(Code::InvalidRequest)],
@@ -110,7 +110,7 @@ fn a_retained_object_is_never_deleted_when_replaced() {
     let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
     replacement(&mut world);
     world.steps[2].deletion_policy = DeletionPolicy::Retain;
-    let run = world.run(Provider::of(&world).on("a", "update", &[Reply::Another("a-new")]));
+    let run = world.run(Provider::from_world(&world).on("a", "update", &[Reply::Another("a-new")]));
     assert!(run.provider.objects.contains_key("a-0"));
     assert!(run.ends().contains(&"a replace-retained succeeded".to_owned()));
     assert!(run.row("a").deposed.is_empty());
@@ -126,7 +126,7 @@ fn a_planned_replacement_deposes_and_cleans_up() {
     step.guard = guard;
     let cleanup = world.add("a", row, Action::Cleanup { native_id: None }, &[0]);
     cleanup.when = Condition::Replaced(StepId(0));
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(run.provider.log, ["create a-1", "cleanup a-0"]);
     assert_eq!(run.row("a").status, RowStatus::Updated);
 }
@@ -140,7 +140,7 @@ fn a_delete_first_replacement_deletes_and_then_creates() {
     let step = world.add("a", row, Action::Replace, &[0]);
     step.inputs = Some(Inputs::Plain(json!({"size": 2})));
     step.guard = guard;
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(run.status(), (OperationStatus::Succeeded, None));
     assert_eq!(run.provider.log, ["delete a-0", "create a-1"]);
 }
@@ -168,7 +168,7 @@ fn create_first(world: &mut World) {
 fn a_new_object_that_exists_already_lets_the_old_one_go_first() {
     let mut world = World::new();
     create_first(&mut world);
-    let refusing = || Provider::of(&world).on("a", "create", &[Reply::Fail(Code::AlreadyExists)]);
+    let refusing = || Provider::from_world(&world).on("a", "create", &[Reply::Fail(Code::AlreadyExists)]);
     let run = world.run(refusing());
     assert_eq!(run.status(), (OperationStatus::Succeeded, None));
     assert_eq!(run.provider.log, ["delete a-0", "create a-1"]);
@@ -184,7 +184,7 @@ fn a_repeated_create_that_meets_the_old_object_has_collided_too() {
     let mut world = World::new();
     create_first(&mut world);
     let replies = [Reply::Lost, Reply::FailLeaving(Code::AlreadyExists, "a-0")];
-    let provider = Provider::of(&world).on("a", "create", &replies);
+    let provider = Provider::from_world(&world).on("a", "create", &replies);
     // Without a baseline the guard does not read the object, which the reply overwrites.
     world.steps[1].guard = world.guard(&world.steps[1].row, false);
     let run = world.run(provider);
@@ -202,7 +202,7 @@ fn a_replacement_goes_on_without_its_old_object_only_if_a_create_has_overwritten
         let step = world.add("a", row, Action::Replace, &[0]);
         step.inputs = Some(Inputs::Plain(json!({"size": 2})));
         step.guard = guard;
-        let mut provider = Provider::of(&world);
+        let mut provider = Provider::from_world(&world);
         provider.objects.remove("a-0");
         assert_eq!(world.run(provider).status().0, status);
     }
@@ -212,7 +212,7 @@ fn a_replacement_goes_on_without_its_old_object_only_if_a_create_has_overwritten
 fn a_new_object_that_can_be_made_comes_first_and_nothing_else_is_done() {
     let mut world = World::new();
     create_first(&mut world);
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(run.provider.log, ["create a-1", "cleanup a-0"]);
     assert_eq!(run.ends(), ["a replace succeeded", "a replace-cleanup succeeded", "operation succeeded"]);
 }
@@ -221,7 +221,7 @@ fn a_new_object_that_can_be_made_comes_first_and_nothing_else_is_done() {
 fn another_refusal_of_a_new_object_is_none_to_give_way_to() {
     let mut world = World::new();
     create_first(&mut world);
-    let run = world.run(Provider::of(&world).on("a", "create", &[Reply::Fail(Code::AccessDenied)]));
+    let run = world.run(Provider::from_world(&world).on("a", "create", &[Reply::Fail(Code::AccessDenied)]));
     assert_eq!(run.status().0, OperationStatus::Failed);
     assert!(run.provider.objects.contains_key("a-0"), "{:?}", run.provider.log);
 }
@@ -232,7 +232,7 @@ fn a_removal_that_fails_in_a_deploy_is_visible_and_kept_for_the_next() {
     world.create("new", &[]);
     let row = world.existing("old", json!({"size": 1}));
     world.delete("old", &row, &[]).wave = 1;
-    let run = world.run(Provider::of(&world).on("old", "delete", &[Reply::Fail(Code::AccessDenied)]));
+    let run = world.run(Provider::from_world(&world).on("old", "delete", &[Reply::Fail(Code::AccessDenied)]));
     let (status, bag) = run.status();
     assert_eq!(status, OperationStatus::Succeeded);
     assert_eq!(bag.map(|bag| bag.code).as_deref(), Some("FORMATION_DELETE_FAILED"));
@@ -247,7 +247,7 @@ fn a_teardown_goes_on_past_failures_and_lists_them() {
         let row = world.existing(label, json!({"size": 1}));
         world.delete(label, &row, &[]);
     }
-    let run = world.run(Provider::of(&world).on("b", "delete", &[Reply::Fail(Code::InvalidRequest)]));
+    let run = world.run(Provider::from_world(&world).on("b", "delete", &[Reply::Fail(Code::InvalidRequest)]));
     let (status, bag) = run.status();
     assert_eq!(status, OperationStatus::Failed);
     insta::assert_json_snapshot!(bag, @r#"
@@ -275,7 +275,8 @@ fn a_failed_cleanup_never_fails_a_teardown() {
     world.rows[0].deposed.push(support::object("a-old", "thing", json!({"size": 0})));
     world.add("a", row.clone(), Action::Cleanup { native_id: Some("a-old".into()) }, &[]);
     world.delete("a", &row, &[0]).wave = 1;
-    let run = world.run(Provider::of(&world).on("a", "cleanup", &[Reply::Fail(Code::InvalidRequest)]));
+    let run =
+        world.run(Provider::from_world(&world).on("a", "cleanup", &[Reply::Fail(Code::InvalidRequest)]));
     let (status, bag) = run.status();
     assert_eq!(status, OperationStatus::Succeeded);
     insta::assert_json_snapshot!(bag, @r#"
@@ -314,7 +315,7 @@ fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
     unneeded.wave = 2;
 
     let refused = [Reply::Fail(Code::AccessDenied)];
-    let run = world.run(Provider::of(&world).on("app", "delete", &refused));
+    let run = world.run(Provider::from_world(&world).on("app", "delete", &refused));
     assert_eq!(run.provider.log, Vec::<String>::new());
     let (status, bag) = run.status();
     assert_eq!(status, OperationStatus::Succeeded);
@@ -326,7 +327,7 @@ fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
     assert_eq!(meta["failed_removals"], 1);
     assert_eq!(run.row("net").deposed.len(), 1);
 
-    let run = world.run(Provider::of(&world).on("app", "cleanup", &refused));
+    let run = world.run(Provider::from_world(&world).on("app", "cleanup", &refused));
     assert_eq!(run.provider.log, ["delete app-0"]);
     assert_eq!((run.row("app").deposed.len(), run.row("net").deposed.len()), (1, 1));
 }
@@ -341,7 +342,7 @@ fn a_removal_is_not_made_while_an_old_object_that_refers_to_it_stays() {
         world.rows[0].deposed.push(support::object("app-old", "thing", json!({})));
         world.add("app", app, Action::Cleanup { native_id: Some("app-old".into()) }, &[]).wave = 2;
         world.delete("net", &net, &[0]).wave = 2;
-        world.run(Provider::of(&world).on("app", "cleanup", &[Reply::Fail(Code::AccessDenied)]))
+        world.run(Provider::from_world(&world).on("app", "cleanup", &[Reply::Fail(Code::AccessDenied)]))
     };
     let deploy = run(OperationKind::Update);
     assert_eq!(deploy.provider.log, Vec::<String>::new());

@@ -80,7 +80,7 @@ fn a_replacement_that_creates_first_recovers_from_every_prefix() {
     let cleanup = world.add("a", row, Action::Cleanup { native_id: None }, &[0]);
     cleanup.when = Condition::Replaced(StepId(0));
     cleanup.wave = 1;
-    sweep(&world, Provider::of(&world));
+    sweep(&world, Provider::from_world(&world));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn updates_replacements_and_deletes_recover_from_every_prefix() {
     world.delete("three", &three, &[]).wave = 1;
     let four = world.existing("four", json!({"size": 1}));
     world.add("four", four, Action::NoOp, &[]);
-    let provider = Provider::of(&world).on("two", "cleanup", &[Reply::Fail(Code::Throttling)]);
+    let provider = Provider::from_world(&world).on("two", "cleanup", &[Reply::Fail(Code::Throttling)]);
     sweep(&world, provider);
 }
 
@@ -140,7 +140,7 @@ fn a_teardown_recovers_from_every_prefix() {
         world.delete(label, &row, &[]);
     }
     // It fails before its call, because after a crash a rejected call would have an unknown outcome.
-    let mut provider = Provider::of(&world);
+    let mut provider = Provider::from_world(&world);
     provider.objects.insert("b-0".to_owned(), json!({"size": 2}));
     sweep(&world, provider);
 }

@@ -22,7 +22,7 @@ fn world() -> World {
 
 /// Restores the first entries of a run's journal, over a provider that has these objects.
 fn restored(world: &World, original: &Run, entries: usize, objects: &Provider) -> Run {
-    let mut provider = Provider::of(world);
+    let mut provider = Provider::from_world(world);
     provider.objects.clone_from(&objects.objects);
     let mut run = Run::recovered_with(world, original, entries, provider, Operation::note_restored);
     run.finish();
@@ -33,7 +33,7 @@ fn restored(world: &World, original: &Run, entries: usize, objects: &Provider) -
 #[test]
 fn whatever_the_original_finished_after_the_backup_is_found_by_reading() {
     let world = world();
-    let original = world.run(Provider::of(&world));
+    let original = world.run(Provider::from_world(&world));
     for entries in 1..original.journal.len() {
         let run = restored(&world, &original, entries, &original.provider);
         assert_eq!(run.status(), (OperationStatus::Succeeded, None), "after {entries} entries");
@@ -50,8 +50,8 @@ fn whatever_the_original_finished_after_the_backup_is_found_by_reading() {
 #[test]
 fn what_the_original_never_did_is_left_to_the_next_plan_and_nothing_is_rolled_back() {
     let world = world();
-    let original = world.run(Provider::of(&world));
-    let mut partly = Provider::of(&world);
+    let original = world.run(Provider::from_world(&world));
+    let mut partly = Provider::from_world(&world);
     let made = original.row("c").current.as_ref().expect("its object").native_id.to_string();
     partly.objects.insert(made.clone(), original.provider.objects[&made].clone());
     let run = restored(&world, &original, 1, &partly);
@@ -69,7 +69,7 @@ fn what_the_original_never_did_is_left_to_the_next_plan_and_nothing_is_rolled_ba
 fn a_create_that_cannot_be_looked_up_stays_unknown_even_if_it_had_not_begun() {
     let mut world = World::new().with(|found| found.lookup = LookupRule::Token);
     world.create("a", &[]);
-    let original = world.run(Provider::of(&world));
+    let original = world.run(Provider::from_world(&world));
     let run = restored(&world, &original, 1, &original.provider);
     let token = |run: &Run| {
         run.journal.iter().find_map(|record| match &record.entry {

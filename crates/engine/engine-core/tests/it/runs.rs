@@ -80,7 +80,7 @@ fn rollback_leaves_what_is_retained_or_updated() {
     world.update("old", &row, json!({"size": 2}), &[]);
     world.create("kept", &[0]).undo = Undo::KeepRetained;
     world.create("bad", &[1]);
-    let provider = Provider::of(&world).on("bad", "create", &[Reply::Fail(Code::AccessDenied)]);
+    let provider = Provider::from_world(&world).on("bad", "create", &[Reply::Fail(Code::AccessDenied)]);
     let run = world.run(provider);
     assert_eq!(run.provider.log, ["update old-0", "create kept-1"]);
     assert_eq!(run.row("kept").status, RowStatus::Created);
@@ -359,7 +359,7 @@ fn an_update_reads_first_and_fails_as_drifted_without_effect() {
     let mut world = World::new();
     let row = world.existing("a", json!({"size": 1}));
     world.update("a", &row, json!({"size": 2}), &[]);
-    let mut provider = Provider::of(&world);
+    let mut provider = Provider::from_world(&world);
     provider.objects.insert("a-0".to_owned(), json!({"size": 7}));
     let run = world.run(provider.clone());
     assert_eq!(code(&run), "DRIFTED");
@@ -384,13 +384,14 @@ fn a_refused_update_leaves_the_object_and_an_ambiguous_one_makes_it_uncertain() 
     let mut world = World::new().with(|found| found.lookup = LookupRule::None);
     let row = world.existing("a", json!({"size": 1}));
     world.update("a", &row, json!({"size": 2}), &[]);
-    let refused = world.run(Provider::of(&world).on("a", "update", &[Reply::Fail(Code::InvalidRequest)]));
+    let refused =
+        world.run(Provider::from_world(&world).on("a", "update", &[Reply::Fail(Code::InvalidRequest)]));
     let certainty = |run: &Run| run.row("a").current.as_ref().map(|object| object.certainty);
     assert_eq!(certainty(&refused), Some(Certainty::Certain));
     assert_eq!(refused.row("a").status, RowStatus::Failed);
     let world = world.with(|found| found.read = false);
     for reply in [Reply::Fail(Code::InternalFailure), Reply::Lost] {
-        let run = world.run(Provider::of(&world).on("a", "update", &[reply]));
+        let run = world.run(Provider::from_world(&world).on("a", "update", &[reply]));
         assert_eq!(certainty(&run), Some(Certainty::Uncertain));
         assert_eq!(run.row("a").intent, None);
     }
@@ -401,7 +402,7 @@ fn a_retained_resource_is_forgotten_and_stays() {
     let mut world = World::new();
     let row = world.existing("a", json!({"size": 1}));
     world.add("a", row, Action::Forget, &[]);
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert!(run.provider.objects.contains_key("a-0"));
     assert_eq!(run.row("a").status, RowStatus::Deleted);
     assert_eq!(run.ends(), ["a delete succeeded", "operation succeeded"]);
@@ -427,8 +428,11 @@ fn cancel_by_force_ends_at_once_and_says_what_may_stand() {
     let mut world = chain();
     let row = world.existing("old", json!({"size": 1}));
     world.update("old", &row, json!({"size": 2}), &[]);
-    let provider =
-        Provider::of(&world).on("b", "create", &[Reply::Silence]).on("old", "update", &[Reply::Silence]);
+    let provider = Provider::from_world(&world).on("b", "create", &[Reply::Silence]).on(
+        "old",
+        "update",
+        &[Reply::Silence],
+    );
     let mut run = Run::begin(&world, provider);
     while run.turn() {}
     assert_eq!(run.operation.waiting(run.now).len(), 2);
@@ -573,7 +577,7 @@ fn what_was_deleted_outside_is_made_again_and_leaves_nothing_behind() {
     assert_eq!(run.row("a").current.as_ref().map(|object| object.native_id.as_str()), Some("a-1"));
     assert!(run.row("a").deposed.is_empty());
 
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(code(&run), "DRIFTED", "it is not made twice if it is there after all");
     assert!(run.provider.attempts.is_empty());
 }

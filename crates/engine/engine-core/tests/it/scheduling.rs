@@ -40,7 +40,7 @@ fn few_calls_with_large_values_are_under_way_at_once() {
 }
 
 #[test]
-fn a_step_that_waits_for_its_next_attempt_holds_no_slot() {
+fn a_step_that_waits_for_its_next_attempt_holds_no_permit() {
     let mut world = World::new();
     world.limits.concurrency = 1;
     world.create("a", &[]);
@@ -57,7 +57,7 @@ fn a_wave_begins_when_all_lower_waves_are_done() {
     world.delete("old", &row, &[]).wave = 5;
     world.create("slow", &[]).wave = 1;
     world.create("fast", &[]);
-    let run = world.run(Provider::of(&world).on("slow", "create", &[Reply::Slow(3)]));
+    let run = world.run(Provider::from_world(&world).on("slow", "create", &[Reply::Slow(3)]));
     assert_eq!(run.provider.log, ["create fast-1", "create slow-1", "delete old-0"]);
     let slow = run.ends().iter().position(|line| line == "slow create succeeded");
     let old = run.ends().iter().position(|line| line == "old delete succeeded");
@@ -90,7 +90,7 @@ fn steps_on_one_row_do_not_overlap() {
         world.rows[0].deposed.push(support::object(old, "thing", json!({})));
         world.add("a", row.clone(), Action::Cleanup { native_id: Some(old.into()) }, &[]);
     }
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     assert_eq!(run.most_at_once, 1);
     assert_eq!(run.provider.log, ["cleanup x", "cleanup y"]);
 }

@@ -47,7 +47,7 @@ fn what_a_failed_undo_holds_is_kept_all_the_way_down() {
     world.create("top", &[2]);
     world.create("free", &[]);
     world.create("bad", &[3, 4]);
-    let provider = Provider::of(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]).on(
+    let provider = Provider::from_world(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]).on(
         "top",
         "undo",
         &[Reply::Fail(Code::AccessDenied)],
@@ -86,7 +86,8 @@ fn a_failure_in_one_stack_keeps_the_other_from_deleting() {
     world.create("first", &[]).stack = "form_2".into();
     world.create("bad", &[1]).stack = "form_2".into();
     world.delete("data", &row, &[]).wave = 1;
-    let run = world.run(Provider::of(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
+    let run =
+        world.run(Provider::from_world(&world).on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
     assert_eq!(run.provider.objects.keys().collect::<Vec<_>>(), ["data-0"]);
 }
 
@@ -100,7 +101,7 @@ fn a_removal_waits_for_creates_of_its_type_in_other_stacks_and_needs_them_to_suc
         world.create("moved", &[1]).stack = "form_2".into();
         world.delete("data", &row, &[]).wave = 1;
         let replies: Vec<Reply> = failure.into_iter().map(Reply::Fail).collect();
-        let run = world.run(Provider::of(&world).on("moved", "create", &replies));
+        let run = world.run(Provider::from_world(&world).on("moved", "create", &replies));
         assert_eq!(run.row("data").current.is_some(), failure.is_some(), "{failure:?}");
     }
 }
@@ -114,7 +115,7 @@ fn an_early_delete_is_skipped_only_after_already_exists() {
         world.create("first", &[]);
         world.create("second", &[1]);
         world.delete("data", &row, &[2]);
-        let run = world.run(Provider::of(&world).on("moved", "create", &[Reply::Fail(code)]));
+        let run = world.run(Provider::from_world(&world).on("moved", "create", &[Reply::Fail(code)]));
         assert_eq!(run.row("data").current.is_some(), stays, "{code:?}");
     }
 }

@@ -43,7 +43,7 @@ fn an_unready_replacement_is_kept_and_so_is_the_old_object() {
     step.guard = guard;
     step.inputs = Some(Inputs::Plain(json!({ "name": "new" })));
     let slow = [Reply::NamedThenFail("new", Code::NotStabilized)];
-    let run = world.run(Provider::of(&world).on("a", "create", &slow));
+    let run = world.run(Provider::from_world(&world).on("a", "create", &slow));
     assert_eq!(state(&run), UNREADY);
     let ids: Vec<_> = run.row("a").objects().map(|(_, id)| id.as_str()).collect();
     assert_eq!((ids, run.provider.objects.len()), (vec!["new", "a-0"], 2));
@@ -54,7 +54,7 @@ fn an_update_that_is_canceled_while_it_is_polled_is_unready() {
     let mut world = World::new();
     let row = world.existing("a", json!({ "size": 1 }));
     world.update("a", &row, json!({ "size": 2 }), &[]);
-    let mut run = Run::begin(&world, Provider::of(&world).on("a", "update", &[Reply::Slow(100_000)]));
+    let mut run = Run::begin(&world, Provider::from_world(&world).on("a", "update", &[Reply::Slow(100_000)]));
     run.later(60_000, Input::Cancel { force: true });
     run.finish();
     assert_eq!(state(&run), UNREADY);

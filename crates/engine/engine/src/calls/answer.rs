@@ -99,40 +99,40 @@ fn deleted_nothing(result: &ProgressResult) -> bool {
 
 /// The inputs for the fingerprint of a read object, which a step compares with the one in its plan.
 #[derive(Clone, Copy)]
-pub(crate) struct MarkRules<'a> {
+pub(crate) struct FingerprintRules<'a> {
     pub(crate) provider_plans: bool,
     pub(crate) sent: &'a Stored,
     pub(crate) ignored: Option<&'a IgnoredChanges>,
     /// The sent properties and the response to them, if the plugin's reads may leave out secrets.
     pub(crate) written: Option<(&'a Stored, &'a Stored)>,
-    /// The mark that the step's guard expects.
+    /// The fingerprint that the step's guard expects.
     pub(crate) baseline: Option<&'a str>,
 }
 
 /// Interprets the response to a read during an operation.
 ///
-/// The mark is computed with `observing`, the redactor that a plan's observation would use, so that the two
+/// The fingerprint is computed with `observing`, the redactor that a plan's observation would use, so that the two
 /// fingerprints are comparable.
 pub(crate) fn read(
     raw: RawResponse<ReadResult>,
     secrecy: &Secrecy<'_>,
     observing: &OperationRedactor,
-    rules: MarkRules<'_>,
+    rules: FingerprintRules<'_>,
 ) -> ReadAnswer {
-    let mark_of = |live: &LiveProperties| {
+    let fingerprint_of = |live: &LiveProperties| {
         let observed = live.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
         formwork_planner::baseline(rules.provider_plans, rules.ignored, &observed, rules.sent)
     };
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(mut live)) => {
-            let mut mark = mark_of(&live);
+            let mut fingerprint = fingerprint_of(&live);
             let has_unread = rules.written.is_some_and(|(sent, echo)| live.add_unread_secrets(sent, echo));
             // A baseline, such as that of an import, may lack the unread secrets.
-            if has_unread && rules.baseline != Some(mark.as_str()) {
-                mark = mark_of(&live);
+            if has_unread && rules.baseline != Some(fingerprint.as_str()) {
+                fingerprint = fingerprint_of(&live);
             }
-            ReadAnswer::Present { properties: live.concealed(*secrecy), mark }
+            ReadAnswer::Present { properties: live.concealed(*secrecy), fingerprint }
         }
         Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },
     }

@@ -37,11 +37,11 @@ use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::versions::Versions;
 use crate::{Clock, Registry};
-use answer::{CallNotMade, MarkRules, RawResponse, Remarks, deadline_failure};
+use answer::{CallNotMade, FingerprintRules, RawResponse, Remarks, deadline_failure};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, ActorId, ErrorCode, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId,
-    Path, Plan, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName,
+    Action, ActorId, ErrorCode, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan,
+    PlanAttachments, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName,
     Timestamp, TypeName,
 };
 use formwork_engine_core::{
@@ -74,7 +74,7 @@ pub(crate) struct Calls {
     pub(crate) key: InstanceKey,
     pub(crate) plan: Arc<Plan>,
     pub(crate) slots: SecretSlots,
-    pub(crate) handover: Handover,
+    pub(crate) attachments: PlanAttachments,
     pub(crate) secrets: KnownSecrets,
     pub(crate) private: PendingPrivate,
     pub(crate) targets: ConfigCache,
@@ -348,7 +348,7 @@ impl Calls {
             ..
         })) = &raw
         {
-            self.rates.of(&*plugin).throttled(Instant::now());
+            self.rates.bucket(&*plugin).throttled(Instant::now());
         }
         let declared = context.step.and_then(|step| self.declared(step));
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
@@ -454,7 +454,7 @@ impl Calls {
         let sent = sent.unwrap_or_else(Stored::empty_object);
         // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
         let may_omit = echo == read.prior && !self.registry.has_complete_reads(&read.type_name);
-        let rules = MarkRules {
+        let rules = FingerprintRules {
             provider_plans: plugin.abilities(&read.type_name).plans,
             sent: &sent,
             ignored: ignored.as_ref(),
@@ -483,7 +483,7 @@ impl Calls {
     fn with_declared_root(&self, step: StepId, config: Secret<Json>) -> Secret<Json> {
         let Some(step) = self.plan.step(step) else { return config };
         let of_request = step.row.existing().and_then(|row| Requester::current().declared_root(row));
-        match of_request.or_else(|| DeclaredRoot::of_step(step, &self.slots, &self.handover)) {
+        match of_request.or_else(|| DeclaredRoot::of_step(step, &self.slots, &self.attachments)) {
             Some(root) => root.add_to(config),
             None => config,
         }
@@ -501,7 +501,7 @@ impl Calls {
         if self.plan.step(step)?.action == Action::Resolve {
             return None;
         }
-        let inputs = ReadInputs::of(plugin, &self.rates.writes, request, private)?;
+        let inputs = ReadInputs::new(plugin, &self.rates.writes, request, private)?;
         let requester = Requester::current();
         requester.recent_reads()?.take(&inputs)
     }
@@ -521,7 +521,7 @@ impl Calls {
             error_code: Some(OperationErrorCode::Throttling), ..
         })) = &raw
         {
-            self.rates.of(plugin).throttled(Instant::now());
+            self.rates.bucket(plugin).throttled(Instant::now());
         }
         (raw, refreshed)
     }
@@ -553,7 +553,7 @@ impl Calls {
     /// The reads that the plan of a step's group was made with.
     pub(crate) fn shown_reads(&self, step: StepId) -> Option<&Secret<Json>> {
         let step = self.plan.step(step)?;
-        self.handover.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()))
+        self.attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()))
     }
 
     /// The target whose concurrency a step's calls count against.

@@ -6,7 +6,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::group::DECIDED;
 use formwork_core_model::reserved::{LEAVES_OBJECTS, UNDO};
-use formwork_core_model::{Handover, Json, NativeId, RowId, Secret, StepId, TypeName};
+use formwork_core_model::{Json, NativeId, PlanAttachments, RowId, Secret, StepId, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Private, ResourcePlugin, StatusRequest, UpdateRequest,
 };
@@ -71,8 +71,8 @@ impl Prepared {
 
     /// Tells a group's run what the user decided about its unsaved objects, and requested for others. A delete has no
     /// properties to carry that.
-    pub(crate) fn decide(&mut self, handover: &Handover, step: StepId) {
-        let decided = self.row.as_ref().and_then(|row| handover.decided.get(row));
+    pub(crate) fn decide(&mut self, attachments: &PlanAttachments, step: StepId) {
+        let decided = self.row.as_ref().and_then(|row| attachments.decided.get(row));
         let (Request::Create(CreateRequest { target_config, .. })
         | Request::Update(UpdateRequest { target_config, .. })
         | Request::Delete(DeleteRequest { target_config, .. })
@@ -80,7 +80,7 @@ impl Prepared {
         let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
         members.shift_remove(DECIDED);
         members.extend(decided.map(|decisions| (DECIDED.to_owned(), serde_json::json!(decisions))));
-        *target_config = with_requests(Secret::new(members.into()), handover.requested.get(&step));
+        *target_config = with_requests(Secret::new(members.into()), attachments.requested.get(&step));
     }
 }
 

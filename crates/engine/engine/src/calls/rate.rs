@@ -52,7 +52,7 @@ impl Rates {
     }
 
     /// The bucket of a plugin's namespace, which several plugins may share.
-    pub(crate) fn of(&self, plugin: &dyn ResourcePlugin) -> Arc<Bucket> {
+    pub(crate) fn bucket(&self, plugin: &dyn ResourcePlugin) -> Arc<Bucket> {
         let namespace = plugin.namespace();
         let now = Instant::now();
         let declared = self.registry.rate_limit(namespace).map(f64::from);

@@ -34,7 +34,7 @@ pub(crate) struct ReadBack {
 
 impl ReadBack {
     /// The read for a row's open call; `None` for a delete, and for a type that cannot be read.
-    pub(crate) fn of(row: &Row, plan: &Plan) -> Option<Self> {
+    pub(crate) fn from_row(row: &Row, plan: &Plan) -> Option<Self> {
         let intent = row.intent.as_ref()?;
         let capabilities = &plan.types.get(&intent.type_name)?.capabilities;
         let writes = matches!(intent.kind, IntentKind::Create | IntentKind::Update);
@@ -44,7 +44,7 @@ impl ReadBack {
             type_name: intent.type_name.clone(),
             native_id: intent.native_id.clone(),
             prior: (intent.kind == IntentKind::Update).then(|| intent.sent.clone()),
-            secrets: WrittenSecrets::of(row),
+            secrets: WrittenSecrets::from_row(row),
             watched: is_watched.then(|| outline(&intent.sent)),
             settle_millis: capabilities.settle_millis,
             timeout_millis: capabilities.timeout_millis,

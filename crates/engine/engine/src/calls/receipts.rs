@@ -47,7 +47,7 @@ pub(crate) struct Receipts {
 
 impl Receipts {
     /// Finds the open calls of rows as they are in the store.
-    pub(crate) fn of<'r>(rows: impl Iterator<Item = &'r Row>, registry: Arc<Registry>) -> Self {
+    pub(crate) fn from_rows<'r>(rows: impl Iterator<Item = &'r Row>, registry: Arc<Registry>) -> Self {
         let mut receipts = Self { registry, open: HashMap::new(), closed: Vec::new(), tasks: JoinSet::new() };
         for row in rows {
             receipts.note(row);

@@ -69,7 +69,7 @@ impl Calls {
             .private_of(&*plugin, &row, &type_name, &native_id)
             .await
             .map_err(CallNotMade::into_failure)?;
-        let config = with_requests(config, self.handover.requested.get(&step));
+        let config = with_requests(config, self.attachments.requested.get(&step));
         let mut request =
             PlanChangeRequest::new(type_name, config, properties).with_object(native_id, private);
         request.secret_paths = secret_paths;

@@ -2,7 +2,7 @@
 
 use crate::calls::Calls;
 use crate::calls::patch_document::Patcher;
-use crate::calls::write_only::{STAND_IN, WriteOnly, is_unread, write_only_hints};
+use crate::calls::write_only::{PLACEHOLDER, WriteOnly, is_unread, write_only_hints};
 use crate::secrets::inject::without_secrets;
 use crate::slots::open_row_slots;
 use formwork_core_model::{
@@ -99,8 +99,8 @@ impl Calls {
                 StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => None,
             };
             // A plugin could not parse a string in place of an object.
-            let stand_in = || path.get(filled).is_none_or(Json::is_string).then(|| STAND_IN.into());
-            Ok(stored.cloned().or_else(stand_in).map(Tree::Plain))
+            let placeholder = || path.get(filled).is_none_or(Json::is_string).then(|| PLACEHOLDER.into());
+            Ok(stored.cloned().or_else(placeholder).map(Tree::Plain))
         });
         Secret::new(plain.and_then(Tree::into_plain).unwrap_or_default())
     }

@@ -6,8 +6,8 @@ use formwork_core_model::{
 use formwork_planner::is_seen_as;
 use serde_json::{Map, json};
 
-/// The stand-in for an earlier secret that is opaque, or whose plaintext is not stored.
-pub(crate) const STAND_IN: &str = "(secret)";
+/// The placeholder for an earlier secret that is opaque, or whose plaintext is not stored.
+pub(crate) const PLACEHOLDER: &str = "(secret)";
 
 /// The properties of an update, and those of the write before it, both with their secrets in plaintext.
 pub(crate) struct WriteOnly<'a> {
@@ -77,7 +77,7 @@ impl WriteOnly<'_> {
             // A plugin skips a value that looks unchanged, so one that it may lack is left out.
             let is_unchanged = desired.is_some_and(|desired| same(desired, earlier));
             if !is_unchanged || !hint.opaque && (self.is_certain || hint.create_only) {
-                prior.insert(name.to_owned(), with_stand_ins(hints, earlier, false));
+                prior.insert(name.to_owned(), with_placeholders(hints, earlier, false));
             }
         } else if let Some(read) = prior.get_mut(name).filter(|read| !read.is_null()) {
             self.add_within(read, hints, earlier, desired);
@@ -144,17 +144,17 @@ fn matching_element<'j>(
     candidates.find(|item| is_seen_as(hint, within, &Stored::Plain((*item).clone()), &seen)).or(at_index)
 }
 
-/// An earlier value with stand-ins for its opaque strings.
-fn with_stand_ins(hints: Hints<'_>, earlier: &Json, is_in_opaque: bool) -> Json {
+/// An earlier value with placeholders for its opaque strings.
+fn with_placeholders(hints: Hints<'_>, earlier: &Json, is_in_opaque: bool) -> Json {
     let is_opaque = is_in_opaque || hints.0.opaque;
     match earlier {
-        Json::String(_) if is_opaque => STAND_IN.into(),
-        Json::Array(items) => items.iter().map(|item| with_stand_ins(hints, item, is_opaque)).collect(),
+        Json::String(_) if is_opaque => PLACEHOLDER.into(),
+        Json::Array(items) => items.iter().map(|item| with_placeholders(hints, item, is_opaque)).collect(),
         Json::Object(members) => {
             let members = members.iter();
             members
                 .map(|(name, member)| {
-                    (name.clone(), with_stand_ins(key_hints(hints, name), member, is_opaque))
+                    (name.clone(), with_placeholders(key_hints(hints, name), member, is_opaque))
                 })
                 .collect()
         }
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn an_opaque_value_shows_only_its_keys() {
         let earlier = json!({ "hidden": { "a": "1", "b": "2" } });
-        let prior = json!({ "hidden": { "a": STAND_IN, "b": STAND_IN } });
+        let prior = json!({ "hidden": { "a": PLACEHOLDER, "b": PLACEHOLDER } });
         let desired = json!({ "hidden": { "a": "1" } });
         assert_eq!(update(&json!({}), &earlier, &desired, true), (prior, json!(["/hidden/b"])));
     }

@@ -88,9 +88,9 @@ impl Gate {
         }
     }
 
-    /// The slots that an operation needs beyond its usual ones to fill this limit of writes. The usual ones cover the
+    /// The step permits that an operation needs beyond its usual ones to fill this limit of writes. The usual ones cover the
     /// first limit of a plugin that runs no provider.
-    pub(crate) fn extra_slots(&self) -> usize {
+    pub(crate) fn extra_permits(&self) -> usize {
         let covered =
             if self.bounds.initial == Bounds::PLUGIN_WRITES.initial { self.bounds.initial } else { 0 };
         self.limit().saturating_sub(covered) as usize

@@ -80,7 +80,7 @@ impl Observer {
                     Err(failure)
                 } else {
                     let choice = self.versions().for_reading(&question.stack).await;
-                    choice.scope(Box::pin(self.ask_with_stand_ins(resolver, question))).await
+                    choice.scope(Box::pin(self.ask_with_dummy_values(resolver, question))).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == ErrorCode::RequestTimeout.as_str() {
@@ -99,21 +99,21 @@ impl Observer {
         self.rates.gates.query_all(request.project, indices, &ask).await
     }
 
-    /// Asks a question, and asks it again with its stand-ins if it has any.
-    async fn ask_with_stand_ins(
+    /// Asks a question, and asks it again with its dummy values if it has any.
+    async fn ask_with_dummy_values(
         &self,
         resolver: &SecretResolver<'_>,
         question: &Question,
     ) -> Result<Opinion, Failure> {
         let _call = progress::call(CallKind::Question, &question.target.name);
         let mut opinion = self.ask_one(resolver, question).await?;
-        if let Some(properties) = question.stand_in.as_deref()
+        if let Some(properties) = question.dummy_value.as_deref()
             && opinion.problems.is_empty()
         {
             let again = Question { properties: properties.clone(), ..question.clone() };
             let plans =
                 resolver.request.types.get(&question.type_name).is_some_and(|rules| rules.abilities().plans);
-            opinion.add_stand_in(self.ask_one(resolver, &again).await?, plans);
+            opinion.add_dummy_value(self.ask_one(resolver, &again).await?, plans);
         }
         Ok(opinion)
     }
@@ -151,7 +151,7 @@ impl Observer {
         };
         let client = self.client(&*plugin, &target.name, context, resolver.timeout(type_name), Share::Whole);
         let plugin = &*plugin;
-        let kind = ResourceKind::of(type_name, plugin.abilities(type_name));
+        let kind = ResourceKind::from_type(type_name, plugin.abilities(type_name));
         if kind == ResourceKind::DataSource {
             let mut request = DataRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
             request.secret_paths = opened.secret_paths;
@@ -295,7 +295,7 @@ fn share_root(
     reads: Option<&GroupReads>,
 ) {
     let is_root = group::is_module_call(&question.type_name)
-        && group::CallView::of(&question.properties.planned).is_root();
+        && group::CallView::new(&question.properties.planned).is_root();
     let Some(row) = question.properties.row.as_ref().filter(|_| is_root && question.object.is_some()) else {
         return;
     };

@@ -1,7 +1,7 @@
 //! Resolves the secrets in the planner's questions: those from declarations, from rows, and from other resources'
 //! providers. Each target is resolved once, and each object that supplies secrets is read once.
 //!
-//! A lender is a resource whose secret another one refers to.
+//! A `SecretSource` is a resource whose secret another one refers to.
 
 use super::AskRequest;
 use crate::calls::rate::Share;
@@ -15,7 +15,7 @@ use formwork_core_model::{
     SecretSlots, SlotId, StackId, TargetName, TargetRev, Tree, TypeName, as_text,
 };
 use formwork_engine_core::select;
-use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
+use formwork_planner::{Piece, QuestionTarget, QuestionValue, SecretSource};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -199,9 +199,12 @@ impl<'a> SecretResolver<'a> {
         for (index, piece) in pieces.iter().enumerate() {
             values.push(match piece {
                 Piece::Value(value) => value.clone(),
-                Piece::Lent(lender) => {
-                    let value = self.fetch_lent(lender).await?.ok_or_else(|| {
-                        unavailable(lender, &format!("its provider does not return `{}`", lender.path))
+                Piece::Lent(secret_source) => {
+                    let value = self.fetch_lent(secret_source).await?.ok_or_else(|| {
+                        unavailable(
+                            secret_source,
+                            &format!("its provider does not return `{}`", secret_source.path),
+                        )
                     })?;
                     secrets.insert(SlotId::new(format!("{slot}:{index}")), value.clone());
                     value
@@ -226,14 +229,14 @@ impl<'a> SecretResolver<'a> {
             // The flag says whether the operand is secret.
             operands.push(match piece {
                 Piece::Value(value) => (known(value), true),
-                Piece::Lent(lender) => {
-                    (self.fetch_lent(lender).await?.as_ref().map_or(Operand::Missing, known), true)
+                Piece::Lent(secret_source) => {
+                    (self.fetch_lent(secret_source).await?.as_ref().map_or(Operand::Missing, known), true)
                 }
                 Piece::Operand(operand) => (operand.clone(), false),
                 Piece::Formula(_) => (Operand::Pending, true),
             });
-            names.push(if let Piece::Lent(lender) = piece {
-                Some(format!("{}.{}", lender.label, lender.path))
+            names.push(if let Piece::Lent(secret_source) = piece {
+                Some(format!("{}.{}", secret_source.label, secret_source.path))
             } else {
                 None
             });
@@ -242,35 +245,37 @@ impl<'a> SecretResolver<'a> {
     }
 
     /// Another resource's secret; `None` if its object has no such value.
-    async fn fetch_lent(&self, lender: &Lender) -> Result<Option<Secret<Json>>, Failure> {
-        if let Some(planned) = &lender.planned {
-            return Ok(select(planned.expose().clone(), lender.json.as_ref()).map(Secret::new));
+    async fn fetch_lent(&self, secret_source: &SecretSource) -> Result<Option<Secret<Json>>, Failure> {
+        if let Some(planned) = &secret_source.planned {
+            return Ok(select(planned.expose().clone(), secret_source.json.as_ref()).map(Secret::new));
         }
-        let key = (lender.type_name.clone(), lender.target.clone(), lender.native_id.clone());
-        let properties = self.lent.get(key, self.read_unredacted(lender)).await?;
-        let mut value = lender.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
+        let key =
+            (secret_source.type_name.clone(), secret_source.target.clone(), secret_source.native_id.clone());
+        let properties = self.lent.get(key, self.read_unredacted(secret_source)).await?;
+        let mut value = secret_source.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
         // A provider never returns a write-only value, so fall back to the copy that the row stores.
-        if let (None, Some(row), Some(slot)) = (&value, &lender.row, &lender.written) {
+        if let (None, Some(row), Some(slot)) = (&value, &secret_source.row, &secret_source.written) {
             value = self.slots(row, |stored| stored == slot).await?.remove(slot).map(Secret::into_exposed);
         }
-        Ok(value.and_then(|value| select(value, lender.json.as_ref())).map(Secret::new))
+        Ok(value.and_then(|value| select(value, secret_source.json.as_ref())).map(Secret::new))
     }
 
     /// Reads an object's properties, including its secrets.
-    async fn read_unredacted(&self, lender: &Lender) -> Result<Arc<Secret<Json>>, Failure> {
-        let choice = self.observer.versions().for_reading(&lender.stack).await;
-        choice.scope(self.read_as_chosen(lender)).await
+    async fn read_unredacted(&self, secret_source: &SecretSource) -> Result<Arc<Secret<Json>>, Failure> {
+        let choice = self.observer.versions().for_reading(&secret_source.stack).await;
+        choice.scope(self.read_as_chosen(secret_source)).await
     }
 
-    /// Does the read for [`Self::read_unredacted`], once the provider versions of the lender's stack are in effect.
-    async fn read_as_chosen(&self, lender: &Lender) -> Result<Arc<Secret<Json>>, Failure> {
-        let Lender { type_name, native_id, target, stack, .. } = lender;
+    /// Does the read for [`Self::read_unredacted`], once the provider versions of the secret source's stack are in effect.
+    async fn read_as_chosen(&self, secret_source: &SecretSource) -> Result<Arc<Secret<Json>>, Failure> {
+        let SecretSource { type_name, native_id, target, stack, .. } = secret_source;
         let plugin = self
             .observer
             .registry
             .plugin(type_name)
             .ok_or_else(|| self.observer.registry.missing(type_name))?;
-        let private = self.private(&*plugin, lender.row.as_ref(), type_name, target, native_id).await?;
+        let private =
+            self.private(&*plugin, secret_source.row.as_ref(), type_name, target, native_id).await?;
         let config = if plugin.abilities(type_name).data_source {
             Config::default()
         } else {
@@ -298,14 +303,17 @@ impl<'a> SecretResolver<'a> {
         // The provider's error message is dropped, because it may contain the requested secret.
         match client.read_with_private(&request, private.as_ref()).await {
             Ok((Some(shown), _)) => Ok(Arc::new(Secret::new(shown.properties))),
-            Ok((None, _)) => Err(unavailable(lender, "its object no longer exists")),
-            Err(_) => Err(unavailable(lender, "it cannot be read")),
+            Ok((None, _)) => Err(unavailable(secret_source, "its object no longer exists")),
+            Err(_) => Err(unavailable(secret_source, "it cannot be read")),
         }
     }
 }
 
-fn unavailable(lender: &Lender, why: &str) -> Failure {
-    Failure::new(ErrorCode::SecretUnavailable, format!("a secret of `{}` is needed, but {why}", lender.label))
+fn unavailable(secret_source: &SecretSource, why: &str) -> Failure {
+    Failure::new(
+        ErrorCode::SecretUnavailable,
+        format!("a secret of `{}` is needed, but {why}", secret_source.label),
+    )
 }
 
 impl Observer {

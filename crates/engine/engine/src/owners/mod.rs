@@ -5,26 +5,25 @@
 //! connects only to the targets that its caller may reach (`reach.rs`).
 //!
 //! Where a provider plans, an equal name (`names.rs`) is evidence too: across its types, and before a create
-//! (`namesakes.rs`). An equal id alone is not, since two resources may manage parts of one object (`parts.rs`). The source
+//! (`name_conflicts.rs`). An equal id alone is not, since two resources may manage parts of one object (`parts.rs`). The source
 //! can settle a doubt (`overrides.rs`).
 
-mod bystanders;
 mod contents;
 mod evidence;
 mod index;
+mod name_conflicts;
 mod names;
-mod namesakes;
 mod overrides;
 mod parts;
 mod places;
 mod reach;
 mod retyped;
 mod side_effects;
+mod surviving_objects;
 
 use crate::Hooks;
 use crate::reads::observe::Observer;
 use crate::targets::ConfigCache;
-pub(crate) use bystanders::Bystanders;
 use evidence::{are_alike, compare_records, has_identity, is_specific, mark, provider_id};
 use formwork_core_model::{
     ActorId, ErrorCode, Evidence, Failure, Json, NativeId, Object, Observation, OperationKind, Path,
@@ -36,9 +35,9 @@ use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use index::{Index, Key};
+use name_conflicts::PlannedChanges;
+pub use name_conflicts::{DeclaredTargets, NameConflict, OwnerFate, may_take_over};
 use names::NameIndex;
-use namesakes::PlannedChanges;
-pub use namesakes::{DeclaredTargets, Namesake, OwnerFate, may_take_over};
 use parking_lot::Mutex;
 use parts::{Share, Views, share};
 use places::KnownTargets;
@@ -47,6 +46,7 @@ pub(crate) use reach::{Asker, OUTSIDER};
 pub(crate) use side_effects::SideEffects;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
+pub(crate) use surviving_objects::SurvivingObjects;
 use tokio::sync::OnceCell;
 
 /// The most objects that are read because they share a key with one being deleted. An id that more share proves nothing.
@@ -261,9 +261,9 @@ impl OwnerSearch {
         };
         let id = provider_id(object);
         let has_id = is_specific(&id, &echo);
-        let namesakes = others(Key::Id(id));
-        if namesakes.is_empty() || has_id && namesakes.len() <= MAX_CANDIDATES {
-            return Ok(namesakes);
+        let name_conflicts = others(Key::Id(id));
+        if name_conflicts.is_empty() || has_id && name_conflicts.len() <= MAX_CANDIDATES {
+            return Ok(name_conflicts);
         }
         // Another row's create may have changed the object since its own last write.
         let live = self.live(deleted).await?.ok().flatten().and_then(|live| mark(deleted.pinned, &live));

@@ -80,7 +80,9 @@ impl NameIndex {
     pub(super) fn add(&mut self, row: &Row, object: &Object, pinned: Option<&PinnedType>) {
         let type_name = &object.type_name;
         self.types.insert(type_name.clone());
-        if let Some(name) = pinned.and_then(|pinned| ObjectName::of(&PinnedTypeRules(pinned), object)) {
+        if let Some(name) =
+            pinned.and_then(|pinned| ObjectName::from_object(&PinnedTypeRules(pinned), object))
+        {
             let key = derived_key(type_name, &name.paths, &name.values);
             self.rows.entry(key).or_default().insert(row.id.clone());
             let sets = self.paths.entry(type_name.clone()).or_default();
@@ -258,7 +260,7 @@ fn derived_key(type_name: &TypeName, paths: &[Path], values: &str) -> String {
 /// Whether a declaration that repeats the name in an object's id has no other value that could tell the two apart. An id
 /// may be unique only within a parent, and a schema does not say which properties name one.
 pub(super) fn is_named_alike(pinned: &PinnedType, declared: &Json, object: &Object) -> bool {
-    let Some(name) = ObjectName::of(&PinnedTypeRules(pinned), object) else { return false };
+    let Some(name) = ObjectName::from_object(&PinnedTypeRules(pinned), object) else { return false };
     let sent = stored_outline(&object.sent);
     let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
     let identity: Option<Json> = serde_json::from_str(object.native_id.as_str()).ok();
@@ -348,7 +350,7 @@ fn shortened(value: &Json) -> Json {
     }
 }
 
-/// The stand-in for a value that an outline leaves out.
+/// The placeholder for a value that an outline leaves out.
 fn placeholder() -> Json {
     Json::Object(serde_json::Map::new())
 }

@@ -18,7 +18,7 @@ pub(super) struct Overrides {
 }
 
 impl Overrides {
-    fn of(plan: &Plan) -> Self {
+    fn from_plan(plan: &Plan) -> Self {
         let mut overrides = Self::default();
         for step in &plan.steps {
             if step.configures_target() {
@@ -65,6 +65,6 @@ impl OwnerSearch {
     }
 
     fn overrides(&self) -> &Overrides {
-        self.overrides.get_or_init(|| Overrides::of(&self.plan))
+        self.overrides.get_or_init(|| Overrides::from_plan(&self.plan))
     }
 }

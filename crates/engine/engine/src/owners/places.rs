@@ -50,7 +50,7 @@ impl OwnerSearch {
         let is_one_stack = own.row.stack == other.row.stack;
         let name = &own.object.target.name;
         if !is_foreign && *name == other.object.target.name && (is_one_stack || name.as_str().is_empty()) {
-            return Ok(Comparison::of(true, Evidence::Settings));
+            return Ok(Comparison::new(true, Evidence::Settings));
         }
         let first = self.target_of(own, &self.plan.project).await?;
         let second = self.target_of(other, project).await?;
@@ -60,7 +60,7 @@ impl OwnerSearch {
         let is_one_target = first.id == second.id;
         // The variables of a provider may lead one target to another place for each stack.
         if is_one_target && !plans {
-            return Ok(Comparison::of(true, Evidence::Settings));
+            return Ok(Comparison::new(true, Evidence::Settings));
         }
         let here = self.place_of(&first, own, true).await?;
         let mut there = self.place_of(&second, other, is_open || is_one_target).await?;
@@ -86,7 +86,7 @@ impl OwnerSearch {
             (Sameness::Unknown, Evidence::Settings)
                 if !plans || is_one_stack || self.is_named_by_plugin(own.object).await =>
             {
-                Comparison::of(true, Evidence::Settings)
+                Comparison::new(true, Evidence::Settings)
             }
             _ => found,
         })

@@ -116,7 +116,7 @@ impl SideEffects {
         let values = self.written_values(row, writers);
         let schema = Arc::clone(&self.search.plan.types.get(&row.type_name)?.schema);
         let sent = row.current.as_ref()?.sent.clone();
-        let patched = PatchMark::of(row.declared_metadata()).unwrap_or_default().properties(&sent);
+        let patched = PatchMark::from_metadata(row.declared_metadata()).unwrap_or_default().properties(&sent);
         let after = read(&self.search, row);
         let calls = Arc::clone(&self.calls);
         let id = row.id.clone();

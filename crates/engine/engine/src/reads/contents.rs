@@ -70,7 +70,7 @@ impl Observer {
         let providers = self.providers(project, actor);
         let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
         let _turn = Requester::turn().await;
-        self.rates.of(plugin).acquire(Share::Whole).await;
+        self.rates.bucket(plugin).acquire(Share::Whole).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
         let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();

@@ -61,7 +61,7 @@ impl FormerSecrets {
     }
 
     /// The paths of an object's secrets.
-    pub fn of(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
+    pub fn paths(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
         self.paths.get(&Self::key(type_name, native_id)).into_iter().flatten()
     }
 
@@ -464,7 +464,7 @@ impl DiscoveryRun<'_> {
                 && !self.request.managed.contains(&object)
                 && !queries.excludes(type_name, &item.properties)
             {
-                label = self.labels.of(&object, &label);
+                label = self.labels.assign(&object, &label);
                 found_at = Some(self.discovery.found.len());
                 self.discovery.found.push(Discovered {
                     type_name: type_name.clone(),
@@ -536,7 +536,7 @@ impl DiscoveryRun<'_> {
         let type_name = &rules.schema().type_name;
         let mut places: SecretPlaces =
             formwork_planner::secret_paths(rules, &Path::root(), &item.properties).into_iter().collect();
-        places.extend(self.request.secret_paths.of(type_name, &item.native_id).cloned());
+        places.extend(self.request.secret_paths.paths(type_name, &item.native_id).cloned());
         let mut redactor = Arc::clone(&self.config.redactor);
         for (path, value) in
             self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.key)

@@ -136,7 +136,7 @@ impl<'k> Labels<'k> {
     }
 
     /// Returns the object's existing label, or else `wanted` with a suffix if it is taken.
-    pub(crate) fn of(&mut self, object: &(TypeName, NativeId), wanted: &str) -> String {
+    pub(crate) fn assign(&mut self, object: &(TypeName, NativeId), wanted: &str) -> String {
         if let Some(label) = self.known.get(object) {
             return label.clone();
         }
@@ -221,7 +221,7 @@ mod tests {
     fn labels_are_made_unique() {
         let known = BTreeMap::new();
         let mut labels = Labels::new(&known);
-        let unique = ["a", "a", "a-2", "a"].map(|label| labels.of(&("T".into(), "new".into()), label));
+        let unique = ["a", "a", "a-2", "a"].map(|label| labels.assign(&("T".into(), "new".into()), label));
         assert_eq!(unique, ["a", "a-2", "a-2-2", "a-3"]);
     }
 
@@ -230,7 +230,7 @@ mod tests {
         let object = |id: &str| ("T".into(), id.into());
         let known = BTreeMap::from([(object("old"), "a".to_owned())]);
         let mut labels = Labels::new(&known);
-        assert_eq!(["new", "old"].map(|id| labels.of(&object(id), "a")), ["a-2", "a"]);
+        assert_eq!(["new", "old"].map(|id| labels.assign(&object(id), "a")), ["a-2", "a"]);
     }
 
     #[test]

@@ -90,7 +90,7 @@ impl QueryClient<'_> {
             let bytes = bytes.cloned();
             async move { private::read(self.plugin, &context, request, bytes).await }
         };
-        let inputs = ReadInputs::of(self.plugin, &self.rates.writes, request, bytes);
+        let inputs = ReadInputs::new(self.plugin, &self.rates.writes, request, bytes);
         let requester = Requester::current();
         let interpret = |raw: RawResponse<WithPrivate<ReadResult>>| {
             if self.context.operation.is_none()
@@ -163,7 +163,7 @@ impl QueryClient<'_> {
     where
         F: Future<Output = Result<R, PluginError>>,
     {
-        let bucket = self.rates.of(self.plugin);
+        let bucket = self.rates.bucket(self.plugin);
         let subject = CallDescriptor {
             plugin: self.plugin,
             project: &self.context.project,

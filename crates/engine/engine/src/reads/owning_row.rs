@@ -21,7 +21,7 @@ pub(crate) struct OwningRow {
 
 impl OwningRow {
     /// Collects the facts about the row's object that has this id, as `step` means it if there is one.
-    pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
+    pub(crate) fn new(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
         let object = match step {
             Some(step) => object_for_step(row, step, native_id),
             None => row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id),

@@ -63,7 +63,7 @@ pub(crate) struct ReadInputs {
 impl ReadInputs {
     /// The inputs of a read that is about to be sent. `None` during a write, for a read of secrets, and for a plugin
     /// that runs no provider: such a plugin's answer may depend on the call's context too.
-    pub(crate) fn of(
+    pub(crate) fn new(
         plugin: &dyn ResourcePlugin,
         writes: &WriteCounter,
         request: &ReadRequest,

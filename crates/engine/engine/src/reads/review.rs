@@ -54,7 +54,7 @@ struct ReviewedChange<'a> {
 
 impl<'a> ReviewedChange<'a> {
     /// The change that a step makes to an existing object; `None` if it makes none that needs a review.
-    fn of(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
+    fn from_step(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
         let id = step.row.existing()?;
         let row = *rows.get(id)?;
         let deletes = step.deletion_policy == DeletionPolicy::Delete;
@@ -99,7 +99,7 @@ impl<'a> ReviewedChange<'a> {
         if self.kind != ChangeKind::Update {
             return None;
         }
-        let ignored = IgnoredChanges::of(&self.step.metadata)?;
+        let ignored = IgnoredChanges::from_metadata(&self.step.metadata)?;
         let schema = &plan.plan.types.get(&self.step.type_name)?.schema;
         let live = match plan.observed.get(&self.row.id) {
             Some(Observation::Present { properties, .. }) => properties,
@@ -130,7 +130,7 @@ impl Observer {
     pub(crate) async fn review(&self, request: ReviewPlan<'_>) -> BTreeMap<StepId, Review> {
         let rows: HashMap<&RowId, &Row> = request.rows.iter().map(|row| (&row.id, row)).collect();
         let changes: Vec<ReviewedChange<'_>> =
-            request.steps.iter().filter_map(|step| ReviewedChange::of(step, &rows)).collect();
+            request.steps.iter().filter_map(|step| ReviewedChange::from_step(step, &rows)).collect();
         // One row for each target in use is enough to find its configuration.
         let samples: BTreeMap<_, _> =
             changes.iter().map(|change| ((&change.row.stack, &change.object.target), change)).collect();

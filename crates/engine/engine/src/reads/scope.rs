@@ -58,7 +58,7 @@ impl Observer {
         let location = TargetLocation::of_row(Some(&target.row));
         let config = location.config(&providers, &target.secrets).await?;
         let _turn = Requester::turn().await;
-        self.rates.of(plugin).acquire(share).await;
+        self.rates.bucket(plugin).acquire(share).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
         ask(plugin, &context, &config).await
@@ -67,7 +67,7 @@ impl Observer {
 
 /// The plugin of a target with these properties.
 pub(crate) fn plugin_of(registry: &Registry, target: &Stored) -> Option<Arc<dyn ResourcePlugin>> {
-    registry.plugin_of_namespace(TargetView::of(target).namespace()?)
+    registry.plugin_of_namespace(TargetView::new(target).namespace()?)
 }
 
 /// Sends a scope request to a plugin.

@@ -9,7 +9,7 @@ use crate::calls::receipts::{OpenCall, Receipts, StopMode};
 use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
 use crate::log;
-use crate::owners::{Asker, Bystanders, OwnerSearch, SideEffects};
+use crate::owners::{Asker, OwnerSearch, SideEffects, SurvivingObjects};
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::run::handle::TaskChannels;
 use crate::run::hooks::Ending;
@@ -23,7 +23,7 @@ use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
 use formwork_core_model::{
-    ActorId, Failure, Handover, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
+    ActorId, Failure, OperationId, OperationStatus, Plan, PlanAttachments, ProjectId, Row, RowId, RowRef,
     SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
@@ -55,7 +55,7 @@ pub(crate) struct Driver {
     private_slots: PrivateSlots,
     receipts: Receipts,
     owners: Arc<OwnerSearch>,
-    bystanders: Arc<Bystanders>,
+    surviving_objects: Arc<SurvivingObjects>,
     side_effects: SideEffects,
     work: Work,
     start_mode: StartMode,
@@ -75,7 +75,7 @@ pub(crate) struct DriverParts {
     pub(crate) plan: Arc<Plan>,
     pub(crate) operation: Operation,
     pub(crate) slots: SecretSlots,
-    pub(crate) handover: Handover,
+    pub(crate) attachments: PlanAttachments,
     pub(crate) stored_slots: StoredSlots,
     pub(crate) lease: Lease,
     pub(crate) start_mode: StartMode,
@@ -144,14 +144,14 @@ impl Driver {
             plan,
             mut operation,
             slots,
-            handover,
+            attachments,
             stored_slots,
             lease,
             start_mode,
             requester,
         } = parts;
         operation.set_hints(Arc::clone(shared.registry.hints()));
-        for (step, object) in &handover.edited {
+        for (step, object) in &attachments.edited {
             operation.set_edited(*step, object.clone());
         }
         let options = &shared.options;
@@ -162,14 +162,16 @@ impl Driver {
             trace,
             key: shared.key.clone(),
             plan: Arc::clone(&plan),
-            secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key))
+            secrets: KnownSecrets::new(&slots, Recogniser::from_rows(operation.rows(), &shared.key))
                 .with_public(Arc::clone(&plan)),
-            private: PendingPrivate::from_handover(&plan, &handover, |step| operation.row_for(&step.row)),
+            private: PendingPrivate::from_attachments(&plan, &attachments, |step| {
+                operation.row_for(&step.row)
+            }),
             targets: ConfigCache::default(),
             places: PlaceChecks::default(),
             limits: FetchedLimits::default(),
             slots,
-            handover,
+            attachments,
             clock: Arc::clone(&shared.clock),
             registry: Arc::clone(&shared.registry),
             rates: Arc::clone(&shared.rates),
@@ -183,9 +185,9 @@ impl Driver {
         let resumed = (start_mode != StartMode::Start).then_some(&operation);
         Self {
             shared: Arc::clone(shared),
-            private_slots: PrivateSlots::of(operation.rows(), &shared.registry),
-            receipts: Receipts::of(operation.rows(), Arc::clone(&shared.registry)),
-            bystanders: Arc::new(Bystanders::new(Arc::clone(&owners), resumed)),
+            private_slots: PrivateSlots::from_rows(operation.rows(), &shared.registry),
+            receipts: Receipts::from_rows(operation.rows(), Arc::clone(&shared.registry)),
+            surviving_objects: Arc::new(SurvivingObjects::new(Arc::clone(&owners), resumed)),
             side_effects: SideEffects::new(Arc::clone(&owners), Arc::clone(&calls), &operation),
             owners,
             plan,
@@ -285,16 +287,16 @@ impl Driver {
         let now = self.shared.clock.now();
         let open = !self.shared.is_stopping();
         let options = &self.shared.options;
-        let usual_slots = options.limits.concurrency;
-        let max_slots = options.max_slots.max(usual_slots);
+        let usual_permits = options.limits.concurrency;
+        let max_permits = options.max_permits.max(usual_permits);
         let mut inputs = inputs;
         loop {
             // A target's limit is known only once a step has asked for a permit there.
-            let slots = (usual_slots + self.work.extra_slots()).min(max_slots);
+            let slots = (usual_permits + self.work.extra_permits()).min(max_permits);
             if self.logged_slots.replace(slots) != Some(slots) {
                 tracing::debug!(target: "formwork::limit", limit = slots, "set the limit of concurrent steps");
             }
-            self.operation.set_slots(slots);
+            self.operation.set_permits(slots);
             for input in inputs {
                 batch.merge(self.operation.handle(now, input));
             }
@@ -346,7 +348,7 @@ impl Driver {
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
         // Tell the searches for shared and damaged objects, and the tracker of receipts, what this turn changes.
         self.owners.follow(&batch.rows);
-        self.bystanders.follow(&batch.entries);
+        self.surviving_objects.follow(&batch.entries);
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
         let store = &self.shared.store;
         let guard = self.lease.guard();
@@ -438,7 +440,7 @@ impl Driver {
                 | Act::Ask(_)
                 | Act::Find(_)
                 | Act::FindOwners(_)
-                | Act::CheckBystanders
+                | Act::CheckSurvivingObjects
                 | Act::ReadSideEffects
                     if !open => {}
                 Act::Call(call) => {
@@ -492,10 +494,12 @@ impl Driver {
                 }
                 Act::FindOwners(query) => {
                     let row = self.operation.row(&query.row).cloned();
-                    let reads = self.bystanders.before_delete(&self.operation, &query);
+                    let reads = self.surviving_objects.before_delete(&self.operation, &query);
                     self.work.find_owners(query, row, Arc::clone(&self.owners), reads);
                 }
-                Act::CheckBystanders => self.work.check_bystanders(self.bystanders.check(&self.operation)),
+                Act::CheckSurvivingObjects => {
+                    self.work.check_surviving_objects(self.surviving_objects.check(&self.operation))
+                }
                 Act::ReadSideEffects => self.work.read_side_effects(self.side_effects.find(&self.operation)),
                 // Permit requests were removed from the batch before the commit.
                 Act::RequestPermit { .. } => {}

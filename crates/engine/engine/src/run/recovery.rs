@@ -7,7 +7,7 @@ use crate::run::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{SlotError, StoredSlots, open_all, open_plan};
 use formwork_core_model::{
-    Handover, InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, Row, RowId, RowRef,
+    InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, PlanAttachments, Row, RowId, RowRef,
     Timestamp, target_stack,
 };
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
@@ -89,7 +89,7 @@ pub(crate) async fn replay(shared: &Shared, id: &OperationId) -> Result<Replayed
     let plan = whole.map_or(plan, Arc::new);
     let journal = reader.journal(id).await.map_err(stored)?;
     let rows = rows_of(&*reader, &plan).await.map_err(stored)?;
-    let stored_slots = StoredSlots::of(&rows);
+    let stored_slots = StoredSlots::from_rows(&rows);
     let spec = OperationSpec {
         id: id.clone(),
         plan,
@@ -123,8 +123,8 @@ pub(crate) async fn load(
     let Replayed { record, mut operation, stored_slots } = replay(shared, id).await?;
     let sealed = shared.store.reader().slots(id).await.map_err(|error| LoadError::of_store(id, error))?;
     let mut slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
-    let handover = Handover::take_from(&mut slots);
-    let requester = Requester::resumed(handover.parallelism);
+    let attachments = PlanAttachments::take_from(&mut slots);
+    let requester = Requester::resumed(attachments.parallelism);
     if let Resumption::WithoutDeletes { confirmed_undos } = resumption {
         operation.withhold_deletes(confirmed_undos.clone());
     }
@@ -138,7 +138,7 @@ pub(crate) async fn load(
         plan: Arc::clone(&plan),
         operation,
         slots,
-        handover,
+        attachments,
         stored_slots,
         lease,
         start_mode: StartMode::Resume { previous_owner },

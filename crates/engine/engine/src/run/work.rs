@@ -89,7 +89,7 @@ enum TaskKind {
     Ask(StepId),
     Find(StepId),
     Owners(StepId, IntentKind),
-    Bystanders,
+    SurvivingObjects,
     SideEffects,
     /// Waits for a turn, for the rate limit or for a plugin.
     Wait,
@@ -228,14 +228,14 @@ impl Work {
         let calls = Arc::clone(&self.calls);
         let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
         let id = call.id;
-        let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
+        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.plan));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
         let hooks = self.plan.step(id.step).and_then(|step| step.hooks.as_ref());
         let leaves_objects = hooks.is_some_and(|hooks| hooks.leaves_objects);
         // The engine's own rollback of a step keeps its rule.
         let forward = self.plan.step(id.step).filter(|_| id.kind != IntentKind::Undo);
         let puts_back = forward.and_then(|step| step.puts_back.clone());
-        let group = self.plan.step(id.step).and_then(|step| GroupChanges::of(&self.plan, step));
+        let group = self.plan.step(id.step).and_then(|step| GroupChanges::from_step(&self.plan, step));
         let approved = group.as_ref().map(GroupChanges::approved);
         let mut turn = self.writes.remove(&WriteKey::new(id.step, id.kind)).unwrap_or_default();
         // A write usually keeps its turn while it is polled. An object of a type with tiers, such as a Kubernetes kind,
@@ -255,7 +255,7 @@ impl Work {
                         prepared.put_back(*response);
                     }
                     if let (IntentKind::Create, Some(overwrites)) =
-                        (id.kind, calls.handover.overwrites.get(&id.step))
+                        (id.kind, calls.attachments.overwrites.get(&id.step))
                     {
                         prepared.tell(OVERWRITES, serde_json::json!(overwrites));
                     }
@@ -263,7 +263,7 @@ impl Work {
                     // plan's reads.
                     if let Some(approved) = approved {
                         prepared.tell(APPROVED, serde_json::json!(approved));
-                        prepared.decide(&calls.handover, id.step);
+                        prepared.decide(&calls.attachments, id.step);
                         prepared.repeat(calls.shown_reads(id.step));
                     }
                     turn.sent();
@@ -337,11 +337,11 @@ impl Work {
     }
 
     /// Starts the reads that follow an operation's deletes.
-    pub(crate) fn check_bystanders(&mut self, check: BoxFuture<'static, Option<Failure>>) {
+    pub(crate) fn check_surviving_objects(&mut self, check: BoxFuture<'static, Option<Failure>>) {
         let requester = self.requester.clone();
-        self.spawn(TaskKind::Bystanders, async move {
+        self.spawn(TaskKind::SurvivingObjects, async move {
             let _turn = requester.acquire(1).await;
-            TaskOutput::Input(Input::BystandersChecked(check.await))
+            TaskOutput::Input(Input::SurvivingObjectsChecked(check.await))
         });
     }
 
@@ -368,7 +368,7 @@ impl Work {
     /// Queues a read.
     pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.clock.now();
-        let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id, self.plan.step(call.step))));
+        let owner = row.map(|row| Box::new(OwningRow::new(row, &call.native_id, self.plan.step(call.step))));
         let places = self.places_when_adopted(&call, row).unwrap_or_else(|| self.places_of(row));
         self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
     }
@@ -399,7 +399,7 @@ impl Work {
     /// Queues a poll.
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
         let asked_at = self.calls.clock.now();
-        let read_back = row.and_then(|row| ReadBack::of(row, &self.plan)).map(Box::new);
+        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.plan)).map(Box::new);
         self.enqueue(QueuedCall::Poll { poll, places: self.places_of(row), read_back, asked_at });
     }
 
@@ -466,8 +466,8 @@ impl Work {
     }
 
     /// The slots that the operation needs beyond its usual ones, to fill its targets' limits of writes.
-    pub(crate) fn extra_slots(&self) -> usize {
-        self.write_gates.iter().map(|gate| gate.extra_slots()).sum()
+    pub(crate) fn extra_permits(&self) -> usize {
+        self.write_gates.iter().map(|gate| gate.extra_permits()).sum()
     }
 
     /// Requests a turn for a call. If its plugin is not registered yet, first waits for that.
@@ -560,7 +560,7 @@ impl Work {
             Reservation::None => {
                 // A plugin does not unregister, so the lane's plugin is still there.
                 let plugin = self.calls.registry.plugin(first.type_name())?;
-                if let Some(due) = self.calls.rates.of(&*plugin).reserve(Instant::now()) {
+                if let Some(due) = self.calls.rates.bucket(&*plugin).reserve(Instant::now()) {
                     log::step_span(&self.plan, first.step()).in_scope(|| log::rate_pause(due));
                     lane.reservation = Reservation::Reserved;
                     let namespace = namespace.to_owned();
@@ -686,7 +686,7 @@ impl Work {
             TaskKind::Read(step) | TaskKind::Ask(step) | TaskKind::Find(step) | TaskKind::Owners(step, _) => {
                 Some(*step)
             }
-            TaskKind::Bystanders | TaskKind::SideEffects | TaskKind::Wait => None,
+            TaskKind::SurvivingObjects | TaskKind::SideEffects | TaskKind::Wait => None,
         };
         let span = step.map_or_else(Span::none, |step| log::step_span(&self.plan, step));
         let task = self.versions_of(step).scope(task).instrument(span);
@@ -771,7 +771,7 @@ fn panic_input(task_kind: TaskKind) -> Option<Input> {
         TaskKind::Ask(step) => Some(Input::AskDone { step, answer: AskAnswer::Failed(failure) }),
         TaskKind::Find(step) => Some(Input::LookupDone { step, found: LookupResult::Failed { failure } }),
         TaskKind::Owners(step, kind) => Some(Input::OwnersFound { step, kind, found: Err(failure) }),
-        TaskKind::Bystanders => Some(Input::BystandersChecked(Some(failure))),
+        TaskKind::SurvivingObjects => Some(Input::SurvivingObjectsChecked(Some(failure))),
         TaskKind::SideEffects => Some(Input::SideEffectsRead(Vec::new())),
         TaskKind::Wait => None,
     }

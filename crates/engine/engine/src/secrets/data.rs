@@ -85,14 +85,14 @@ impl DataSecrecy<'_> {
         Ok(digests)
     }
 
-    /// Whether a string has one of the digests, as itself or as the stand-in for an omitted secret.
+    /// Whether a string has one of the digests, as itself or as the digest of an omitted secret.
     fn has_digest(&self, text: &str, digests: &[Digest]) -> bool {
         if digests.is_empty() {
             return false;
         }
         let value = Json::from(text);
-        let stand_in = Json::from(sha256_hex(&canonical_bytes(&value)));
-        [value, stand_in].iter().any(|form| digests.contains(&digest_of(self.key, form)))
+        let secret_digest = Json::from(sha256_hex(&canonical_bytes(&value)));
+        [value, secret_digest].iter().any(|form| digests.contains(&digest_of(self.key, form)))
     }
 
     async fn load(&self, id: Option<&RowId>) -> Result<Option<Row>, RowSlotsError> {

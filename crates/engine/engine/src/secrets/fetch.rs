@@ -131,7 +131,7 @@ impl SecretFetcher<'_> {
     ) -> Result<Json, Failure> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
-        let config = location.lenders_config(self).await?;
+        let config = location.secret_source_config(self).await?;
         self.ensure_expected_place(&*plugin, location, &config, row, reference).await?;
         let request = ReadRequest {
             resource_type: type_name.clone(),
@@ -146,7 +146,7 @@ impl SecretFetcher<'_> {
             private = stored.await.map_err(|error| error.failure())?;
         }
         let _turn = Requester::turn().await;
-        self.rates.of(&*plugin).acquire(Share::Whole).await;
+        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
         // The provider's error message is dropped, because it may contain the requested secret.

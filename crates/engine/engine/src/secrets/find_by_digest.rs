@@ -28,7 +28,7 @@ impl Recogniser {
     }
 
     /// Builds a recogniser for the secrets in these rows; `None` if they have none.
-    pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> Option<Self> {
+    pub(crate) fn from_rows<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> Option<Self> {
         let rows: BTreeMap<&RowId, &Row> = rows.into_iter().map(|row| (&row.id, row)).collect();
         let is_public_at_source = |leaf: &StoredLeaf| match leaf {
             StoredLeaf::Held { reference, row, digest } => {

@@ -103,7 +103,7 @@ impl Calls {
             prior_properties: None,
         };
         let private = self.private_of(&*plugin, &output.row, &output.type_name, &output.native_id).await?;
-        self.rates.of(&*plugin).acquire(Share::Whole).await;
+        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
         let context = self.context(not_after);
         // The provider's error message is dropped, because it may contain the requested secret.
         let answer = match self.read_raw(&*plugin, &context, request, private).await.0 {

@@ -55,7 +55,7 @@ impl Setting {
     }
 
     fn role(&self) -> SettingRole {
-        let role = SettingRole::of(&self.path, matches!(self.origin, SettingOrigin::Held(_)));
+        let role = SettingRole::from_path(&self.path, matches!(self.origin, SettingOrigin::Held(_)));
         tracing::debug!(target: "formwork::inference", path = self.path.to_string(), ?role, "judged a setting by its name");
         role
     }
@@ -182,7 +182,7 @@ impl SecretFetcher<'_> {
         let mut request = DataRequest::new(type_name.clone(), config.for_plugin(&*plugin), arguments);
         request.secret_paths = secret_paths;
         let _turn = Requester::turn().await;
-        self.rates.of(&*plugin).acquire(Share::Whole).await;
+        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
         let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.read_data(&context, request)).await;
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_value_that_says_where_a_target_leads_is_never_renewed() {
-        let of = |key: &str, is_secret| SettingRole::of(&Path::of(["config", key]), is_secret);
+        let of = |key: &str, is_secret| SettingRole::from_path(&Path::of(["config", key]), is_secret);
         for key in ["Host", "Root", "Kubeconfig", "Endpoint", "config_path", "token_file", "sts_region"] {
             assert_eq!([of(key, false), of(key, true)], [SettingRole::Fixed; 2], "{key}");
         }

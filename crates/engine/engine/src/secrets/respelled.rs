@@ -32,7 +32,7 @@ pub(crate) struct WrittenSecrets {
 
 impl WrittenSecrets {
     /// The secrets of a row's open intent. The types without a target answer a write with a read, so they have none.
-    pub(crate) fn of(row: &Row) -> Self {
+    pub(crate) fn from_row(row: &Row) -> Self {
         let Some(intent) = row.intent.as_ref().filter(|intent| intent.target != TargetRev::default()) else {
             return Self::default();
         };

@@ -109,10 +109,10 @@ pub(crate) fn with_contents(row: &Row, hints: &PluginHints, mut places: SecretPl
 /// The paths of the secrets in a stored value.
 pub(crate) fn digest_places(stored: &Stored) -> SecretPlaces {
     let mut places = SecretPlaces::new();
-    // Stand-ins are concealed wherever they are, and their shape changes with the object.
-    let stand_ins = Path::of([OMITTED_SECRETS]);
+    // Secret digests are concealed wherever they are, and their shape changes with the object.
+    let secret_digests = Path::of([OMITTED_SECRETS]);
     stored.for_each_leaf(&mut |path, leaf| {
-        if leaf.digest().is_some() && !stand_ins.contains(path) {
+        if leaf.digest().is_some() && !secret_digests.contains(path) {
             places.insert(path.clone());
         }
     });
@@ -193,8 +193,8 @@ pub(crate) fn conceal(mut properties: Json, digests: &[(Path, Digest)], secrecy:
             leaves.entry(place.clone()).or_insert_with(|| digest_of(key, value));
         }
     }
-    if let Some(stand_ins) = properties.get(OMITTED_SECRETS) {
-        find_secrets(stand_ins, &mut Path::of([OMITTED_SECRETS]), &|_| true, key, &mut leaves);
+    if let Some(secret_digests) = properties.get(OMITTED_SECRETS) {
+        find_secrets(secret_digests, &mut Path::of([OMITTED_SECRETS]), &|_| true, key, &mut leaves);
     }
     if !redactor.is_empty() {
         find_secrets(&properties, &mut Path::root(), &has_secret, key, &mut leaves);

@@ -174,7 +174,7 @@ impl<'a> Versions<'a> {
         VersionChoice::current().state().loaded.clear();
         let mut newest = ProviderVersions::new();
         for stack in stacks {
-            for (name, version) in &self.of(stack).await?.usable {
+            for (name, version) in &self.for_stack(stack).await?.usable {
                 raise(&mut newest, name, version);
             }
         }
@@ -185,7 +185,7 @@ impl<'a> Versions<'a> {
     ///
     /// # Errors
     /// The store fails.
-    pub async fn of(self, stack: &StackId) -> Result<Arc<StackVersions>, StoreError> {
+    pub async fn for_stack(self, stack: &StackId) -> Result<Arc<StackVersions>, StoreError> {
         self.load_into(&VersionChoice::current(), stack).await
     }
 

@@ -30,7 +30,7 @@ async fn begin_with(engine: &Arc<Engine>, parallelism: u16, plan: Plan) -> Opera
 }
 
 #[tokio::test(start_paused = true)]
-async fn writes_grow_beyond_the_usual_slots_while_their_latency_is_flat() {
+async fn writes_grow_beyond_the_usual_permits_while_their_latency_is_flat() {
     let world = World::new();
     let plan = creates(&world, 800, &How::Slow(SECOND));
     assert_eq!(run(&world.engine(), "op", plan, Vec::new()).await, succeeded());

@@ -251,7 +251,7 @@ impl Host {
     /// Deploys a state; `None` if there is nothing to do.
     async fn deploy(&self, desired: &Desired, number: u64) -> Option<Finished> {
         let rows = self.rows().await;
-        let PlanOutput { plan, secrets, handover, .. } = self.plan(desired, &rows).await;
+        let PlanOutput { plan, secrets, attachments, .. } = self.plan(desired, &rows).await;
         if plan.is_no_op() {
             return None;
         }
@@ -273,7 +273,7 @@ impl Host {
             plan: Arc::new(plan),
             secrets,
             concealed_plan: None,
-            handover,
+            attachments,
             rows,
             decisions: BTreeMap::new(),
             elsewhere: BTreeMap::new(),

@@ -45,7 +45,7 @@ pub(crate) struct MergeRules<'s> {
 
 impl<'s> MergeRules<'s> {
     /// The rules for a property.
-    pub(crate) fn of(schema: &'s Schema, name: &str) -> Self {
+    pub(crate) fn from_schema(schema: &'s Schema, name: &str) -> Self {
         let hints = schema.property(name).and_then(Hints::of);
         Self { method: &hint(schema, name).update_method, hints }
     }

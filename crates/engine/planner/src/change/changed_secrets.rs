@@ -3,7 +3,7 @@
 //! That comparison skips opaque properties, and takes a missing secret for one that the read left out. A provider that
 //! leaves secrets out names those that changed in [`CHANGED_SECRETS`], or stands in for them in [`OMITTED_SECRETS`].
 //!
-//! A stand-in is a digest that a response has in place of a secret.
+//! A response has a digest in place of each secret.
 
 use super::ignored::IgnoredChanges;
 use super::rule::hint;
@@ -98,7 +98,7 @@ fn add_reported(
     }
 }
 
-/// Adds the declared secrets whose stand-ins differ between the last write and the read.
+/// Adds the declared secrets whose secret digests differ between the last write and the read.
 fn add_omitted([before, live]: &[Stored; 2], sent: &Stored, changes: &mut Changes) {
     before.for_each_leaf(&mut |path, leaf| {
         let now = live.at(path);
@@ -114,8 +114,8 @@ fn add_omitted([before, live]: &[Stored; 2], sent: &Stored, changes: &mut Change
 fn add_returned(schema: &Schema, echo: &Stored, observed: &Stored, sent: &Stored, changes: &mut Changes) {
     echo.for_each_leaf(&mut |path, leaf| {
         let StoredLeaf::Digest(before) = leaf else { return };
-        let is_stand_in = Path::of([OMITTED_SECRETS]).contains(path);
-        if is_stand_in || !is_declared(View::of(sent), path.segments()) {
+        let is_secret_digest = Path::of([OMITTED_SECRETS]).contains(path);
+        if is_secret_digest || !is_declared(View::of(sent), path.segments()) {
             return;
         }
         let outer = outside_lists(path);

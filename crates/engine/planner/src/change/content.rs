@@ -50,7 +50,7 @@ impl<'a> ContentChange<'a> {
     /// Whether a declaration ignores the attribute, or the source that changes with each new content. Ignoring a later
     /// source, such as the name of a file that also has a checksum, does not leave the content to others.
     pub fn is_ignored(&self, metadata: &Metadata, declared: &Json) -> bool {
-        let ignored = IgnoredChanges::of(metadata);
+        let ignored = IgnoredChanges::from_metadata(metadata);
         for path in self.sources() {
             let probe = with_values(&Stored::empty_object(), &[(path.clone(), Stored::Plain(true.into()))]);
             let left = ignored.as_ref().map(|ignored| ignored.removed_from(&probe)).unwrap_or(probe);

@@ -33,7 +33,7 @@ pub(super) fn moved_only_as_declared(
 /// change them: renaming a role renames the owner of its databases.
 fn guarded(observed: &Stored, sent: &Stored) -> Json {
     let mut literal = sent.comparable();
-    // An adopted object counts its first read as sent, and its import had no stand-ins for secrets.
+    // An adopted object counts its first read as sent, and its import had no secret digests for secrets.
     if let Some(members) = literal.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
         members.shift_remove(TARGET_ADDRESS);

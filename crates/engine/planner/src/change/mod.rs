@@ -118,8 +118,8 @@ pub fn diff(comparison: &Comparison<'_>) -> ChangeDecision {
     let Some(object) = comparison.object else {
         return rule::all_new(comparison.desired, comparison.schema);
     };
-    let existing = ExistingObject::of(comparison, object);
-    let properties = DeclaredProperties::of(comparison.desired);
+    let existing = ExistingObject::from_object(comparison, object);
+    let properties = DeclaredProperties::from_properties(comparison.desired);
     if existing.ownership == Ownership::Additive {
         return decide(&existing, &merged_into_existing(&existing, properties));
     }

@@ -33,7 +33,7 @@ pub struct Reread<'a> {
     /// The live properties.
     pub seen: &'a Stored,
     /// Their [`baseline`].
-    pub mark: &'a str,
+    pub fingerprint: &'a str,
     /// The properties of the last write, if the step's row has an object.
     pub sent: Option<&'a Stored>,
     /// The properties that the step would send, if they are known.
@@ -44,15 +44,15 @@ impl Reread<'_> {
     /// Whether the object has drifted since the plan. Changes that the step would make itself do not count, nor do those
     /// to other owners' members, or to the order of a set.
     pub fn has_drifted(self, plan: &Plan, step: &Step) -> bool {
-        let Self { seen, mark, sent, sending } = self;
+        let Self { seen, fingerprint: actual, sent, sending } = self;
         let Guard::Unchanged { baseline: Some(baseline), .. } = &step.guard else { return false };
-        let Some((sent, planned)) = sent.zip(step.before.as_ref()) else { return mark != baseline };
+        let Some((sent, planned)) = sent.zip(step.before.as_ref()) else { return actual != baseline };
         // The fingerprint does not cover all secrets.
         if has_other_secrets(sent, planned, seen) {
             return true;
         }
         let pinned = plan.types.get(&step.type_name);
-        if mark == baseline
+        if actual == baseline
             || differ_only_in_newest(planned, seen)
             || pinned.is_some_and(|pinned| differ_only_in_foreign(&pinned.schema, sent, planned, seen))
         {

@@ -55,7 +55,7 @@ impl Member<'_> {
 
 impl<'a> DeclaredProperties<'a> {
     /// The members of a value; empty if it is not an object.
-    pub(crate) fn of(properties: &'a Planned) -> Self {
+    pub(crate) fn from_properties(properties: &'a Planned) -> Self {
         match properties {
             Planned::Plain(Json::Object(members)) => {
                 Self(members.iter().map(|(name, value)| (name.into(), Member::Json(value))).collect())
@@ -70,7 +70,7 @@ impl<'a> DeclaredProperties<'a> {
         }
     }
 
-    /// [`of`](Self::of), without borrowing.
+    /// [`from_properties`](Self::from_properties), without borrowing.
     pub(crate) fn owning(properties: &Planned) -> Self {
         let members = properties.members().unwrap_or_default().into_iter();
         Self(
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn literals_match_only_an_object_with_the_same_members() {
         let properties = Planned::Plain(json!({ "a": 1, "b": null }));
-        let declared = DeclaredProperties::of(&properties);
+        let declared = DeclaredProperties::from_properties(&properties);
         assert!(declared.are_literals_of(&json!({ "b": null, "a": 1.0 })));
         assert!(!declared.are_literals_of(&json!({ "a": 2, "b": null })));
         assert!(!declared.are_literals_of(&json!({ "a": 1, "c": null })));

@@ -33,7 +33,7 @@ pub struct UndeclaredChanges<'a> {
 
 impl<'a> UndeclaredChanges<'a> {
     /// Compares an object with its observation; `None` if there are no such changes.
-    pub fn of(
+    pub fn new(
         schema: &'a Schema,
         capabilities: &TypeCapabilities,
         object: &'a Object,
@@ -90,8 +90,8 @@ impl<'a> UndeclaredChanges<'a> {
         });
         let planned = planned.unwrap_or_else(Planned::empty_object);
         Question {
-            stand_in: None,
-            stand_in_lender: None,
+            dummy_value: None,
+            dummy_value_secret_source: None,
             key: QuestionKey(key.token(&[row.id.as_str().as_bytes()])),
             stack: row.stack.clone(),
             label: row.label.clone(),
@@ -255,7 +255,7 @@ mod tests {
         let computed = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
         let after = Some(after.map_or(computed, Planned::Plain));
         let patch = [PatchOp { path, before: None, after, drift: false, immutable: false, place: None }];
-        let found = UndeclaredChanges::of(&schema, &TypeCapabilities::of_plugin(), &object, &live.into());
+        let found = UndeclaredChanges::new(&schema, &TypeCapabilities::of_plugin(), &object, &live.into());
         let reverted = found.map(|changes| changes.reverted_by(&patch, &declared.into())).unwrap_or_default();
         let shown = |amendment: Amendment| (amendment.path.to_string(), json!(amendment.op));
         reverted.into_iter().flat_map(|property| property.amendments).map(shown).collect()
@@ -280,11 +280,11 @@ mod tests {
         let key = InstanceKey::from_bytes([7; 32]);
         let path = Path::of([RESOURCES, "parameter.this", "value"]);
         let response = |value: &str| {
-            let stand_ins = json!({ RESOURCES: { "parameter.this": { "value": value } } });
+            let digests = json!({ RESOURCES: { "parameter.this": { "value": value } } });
             let mut response =
-                Stored::Plain(json!({ RESOURCES: { "parameter.this": {} }, OMITTED_SECRETS: stand_ins }));
-            let stand_in = Path::of([OMITTED_SECRETS]).join(&path);
-            response.replace_plain(&stand_in, |value| StoredLeaf::Digest(digest_of(&key, &value)));
+                Stored::Plain(json!({ RESOURCES: { "parameter.this": {} }, OMITTED_SECRETS: digests }));
+            let digest_path = Path::of([OMITTED_SECRETS]).join(&path);
+            response.replace_plain(&digest_path, |value| StoredLeaf::Digest(digest_of(&key, &value)));
             response
         };
         let object = Object {

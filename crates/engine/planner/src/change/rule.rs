@@ -40,7 +40,7 @@ pub(crate) struct ExistingObject<'a> {
 
 impl<'a> ExistingObject<'a> {
     /// Takes the inputs from a public [`Comparison`].
-    pub(crate) fn of(comparison: &Comparison<'a>, object: &'a Object) -> Self {
+    pub(crate) fn from_object(comparison: &Comparison<'a>, object: &'a Object) -> Self {
         Self {
             schema: comparison.schema,
             capabilities: comparison.capabilities,
@@ -86,7 +86,7 @@ pub(crate) fn decide(existing: &ExistingObject<'_>, properties: &DeclaredPropert
     }
     // A create-only value that no read returns, and that only one side has, must not force a replacement.
     // Decide again without such values.
-    let Some(rest) = WithoutUnread::of(existing, properties) else { return decision };
+    let Some(rest) = WithoutUnread::new(existing, properties) else { return decision };
     let mut decision =
         decide_from_all(&ExistingObject { object: &rest.object, ..*existing }, &rest.properties);
     if decision == ChangeDecision::NoOp && rest.takes_values {
@@ -136,7 +136,7 @@ pub(crate) fn merged_into_existing<'a>(
     let merge_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
         let Some(base) = merge_base(existing, &name) else { return (name, member) };
         let desired = member.to_planned();
-        let value = merge(&base, &desired, &desired, MergeRules::of(existing.schema, &name));
+        let value = merge(&base, &desired, &desired, MergeRules::from_schema(existing.schema, &name));
         (name, Member::Planned(Cow::Owned(value)))
     };
     DeclaredProperties(properties.0.into_iter().map(merge_member).collect())
@@ -507,5 +507,7 @@ pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> ChangeDecision {
         immutable: hint(schema, name).create_only,
         place: None,
     };
-    ChangeDecision::Update { patch: DeclaredProperties::of(desired).0.iter().map(operation).collect() }
+    ChangeDecision::Update {
+        patch: DeclaredProperties::from_properties(desired).0.iter().map(operation).collect(),
+    }
 }

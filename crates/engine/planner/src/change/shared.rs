@@ -26,7 +26,7 @@ pub fn without_shared<'r>(
     if names.is_empty() || hints.has_separate_types(namespace) {
         return None;
     }
-    let referrers: Vec<_> = rows.into_iter().filter_map(|other| Referrer::of(other, row, object)).collect();
+    let referrers: Vec<_> = rows.into_iter().filter_map(|other| Referrer::new(other, row, object)).collect();
     let mut shared = Vec::new();
     for name in names {
         let is_managed = |key: Option<&str>, element: &Stored| {
@@ -57,7 +57,7 @@ struct Referrer<'r> {
 }
 
 impl<'r> Referrer<'r> {
-    fn of(row: &'r Row, named: &Row, object: &Object) -> Option<Self> {
+    fn new(row: &'r Row, named: &Row, object: &Object) -> Option<Self> {
         if row.stack != named.stack || row.type_name == named.type_name {
             return None;
         }

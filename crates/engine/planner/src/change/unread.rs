@@ -20,7 +20,7 @@ pub(super) struct WithoutUnread {
 impl WithoutUnread {
     /// Removes the unreadable create-only values that only the declaration or only the sent properties have.
     /// Returns `None` if there is no such value.
-    pub(super) fn of(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> Option<Self> {
+    pub(super) fn new(existing: &ExistingObject<'_>, properties: &DeclaredProperties<'_>) -> Option<Self> {
         let declared = properties.to_planned();
         let sent = &existing.object.sent;
         let taken = one_sided_paths(existing.schema, existing.adopts, View::of(&declared), View::of(sent));

@@ -18,7 +18,7 @@ impl Acyclic {
     }
 
     /// The nodes that a node points to.
-    pub(crate) fn of(&self, node: usize) -> &[usize] {
+    pub(crate) fn successors(&self, node: usize) -> &[usize] {
         &self.targets[node]
     }
 
@@ -79,8 +79,8 @@ impl ReachabilitySearch {
             if node == end || *followed > MAX_FOLLOWED {
                 return true;
             }
-            *followed += graph.of(node).len();
-            open.extend(graph.of(node));
+            *followed += graph.successors(node).len();
+            open.extend(graph.successors(node));
         }
         false
     }
@@ -95,7 +95,7 @@ mod tests {
         let mut graph = Acyclic::new(5);
         assert_eq!(graph.extend(&[(0, 1)]), []);
         assert_eq!(graph.extend(&[(1, 2), (2, 0), (0, 2), (3, 4), (4, 4)]), [(2, 0), (4, 4)]);
-        assert_eq!(graph.of(0), [1, 2]);
+        assert_eq!(graph.successors(0), [1, 2]);
     }
 
     #[test]

@@ -41,14 +41,14 @@ impl Csr {
     }
 
     /// The nodes that a node points to.
-    pub(crate) fn of(&self, node: usize) -> &[u32] {
+    pub(crate) fn successors(&self, node: usize) -> &[u32] {
         &self.targets[self.starts[node] as usize..self.starts[node + 1] as usize]
     }
 
     /// The graph with every edge reversed. Each node's targets are in ascending order.
     pub(crate) fn reversed(&self) -> Self {
         let edges: Vec<(u32, u32)> = (0..self.len())
-            .flat_map(|from| self.of(from).iter().map(move |to| (*to, narrow(from))))
+            .flat_map(|from| self.successors(from).iter().map(move |to| (*to, narrow(from))))
             .collect();
         Self::new(self.len(), &edges)
     }
@@ -58,13 +58,13 @@ impl Csr {
 pub(crate) fn kahn(dependencies: &Csr) -> Result<Vec<u32>, Stuck> {
     let nodes = dependencies.len();
     let dependents = dependencies.reversed();
-    let mut waiting: Vec<u32> = (0..nodes).map(|node| narrow(dependencies.of(node).len())).collect();
+    let mut waiting: Vec<u32> = (0..nodes).map(|node| narrow(dependencies.successors(node).len())).collect();
     let mut order: Vec<u32> = (0..nodes).filter(|node| waiting[*node] == 0).map(narrow).collect();
     order.reserve(nodes - order.len());
     let mut head = 0;
     while let Some(&node) = order.get(head) {
         head += 1;
-        for dependent in dependents.of(node as usize) {
+        for dependent in dependents.successors(node as usize) {
             let left = &mut waiting[*dependent as usize];
             *left -= 1;
             if *left == 0 {
@@ -88,7 +88,7 @@ pub(crate) fn components(graph: &Csr) -> Vec<u32> {
         while let Some(node) = open.pop() {
             if component[node as usize] == NONE {
                 component[node as usize] = narrow(number);
-                open.extend(reversed.of(node as usize));
+                open.extend(reversed.successors(node as usize));
             }
         }
     }
@@ -105,7 +105,7 @@ fn postorder(graph: &Csr) -> Vec<u32> {
             path.push((root, 0));
         }
         while let Some((node, next)) = path.last_mut() {
-            if let Some(to) = graph.of(*node).get(*next) {
+            if let Some(to) = graph.successors(*node).get(*next) {
                 *next += 1;
                 if !std::mem::replace(&mut seen[*to as usize], true) {
                     path.push((*to as usize, 0));

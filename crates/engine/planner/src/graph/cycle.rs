@@ -50,8 +50,8 @@ impl<'a> CycleSearch<'a> {
     fn new(forward: &'a Csr, stuck: &[bool]) -> Self {
         let backward = forward.reversed();
         let live = |targets: &[u32]| narrow(targets.iter().filter(|node| stuck[**node as usize]).count());
-        let outgoing = (0..forward.len()).map(|node| live(forward.of(node))).collect();
-        let incoming = (0..forward.len()).map(|node| live(backward.of(node))).collect();
+        let outgoing = (0..forward.len()).map(|node| live(forward.successors(node))).collect();
+        let incoming = (0..forward.len()).map(|node| live(backward.successors(node))).collect();
         let mut search = Self {
             forward,
             backward,
@@ -81,7 +81,7 @@ impl<'a> CycleSearch<'a> {
             if length >= limit {
                 return None;
             }
-            for next in self.forward.of(node) {
+            for next in self.forward.successors(node) {
                 self.visits += 1;
                 let next = *next as usize;
                 if next == start {
@@ -115,13 +115,13 @@ impl<'a> CycleSearch<'a> {
             if !std::mem::take(&mut self.alive[node]) {
                 continue;
             }
-            for next in self.forward.of(node) {
+            for next in self.forward.successors(node) {
                 self.incoming[*next as usize] = self.incoming[*next as usize].saturating_sub(1);
                 if self.is_dead_end(*next as usize) {
                     to_remove.push(*next as usize);
                 }
             }
-            for previous in self.backward.of(node) {
+            for previous in self.backward.successors(node) {
                 self.outgoing[*previous as usize] = self.outgoing[*previous as usize].saturating_sub(1);
                 if self.is_dead_end(*previous as usize) {
                     to_remove.push(*previous as usize);

@@ -7,7 +7,7 @@
 //! Rows and nodes are identified by their indices.
 
 use super::cause::declaration_place;
-use super::consult::Consultation;
+use super::consult::ProviderRound;
 use super::draft::PlanDraft;
 use super::links::Links;
 use super::matching::UncheckedMove;
@@ -21,36 +21,36 @@ use rustc_hash::FxHashSet;
 
 /// A declaration that the names have parted from the row with its label.
 #[derive(Clone, Copy)]
-pub(crate) struct Parting {
+pub(crate) struct Separation {
     pub(crate) node: usize,
     /// The row with its label.
     pub(crate) row: usize,
 }
 
 impl RequestIndex<'_> {
-    /// The partings that neither an alias nor the shift of a list explains.
-    pub(super) fn guessed_partings(&self) -> Vec<Parting> {
-        if self.partings.is_empty() {
+    /// The separations that neither an alias nor the shift of a list explains.
+    pub(super) fn guessed_separations(&self) -> Vec<Separation> {
+        if self.separations.is_empty() {
             return Vec::new();
         }
         let shifted = ShiftedLists::find(self);
-        let is_guessed = |parting: &Parting| {
-            let taker = self.row_nodes[parting.row].map(|node| node as usize);
+        let is_guessed = |separation: &Separation| {
+            let taker = self.row_nodes[separation.row].map(|node| node as usize);
             let is_written =
-                self.has_aliased_row(parting.node) || taker.is_some_and(|node| self.has_aliased_row(node));
-            !is_written && !shifted.explain(*parting)
+                self.has_aliased_row(separation.node) || taker.is_some_and(|node| self.has_aliased_row(node));
+            !is_written && !shifted.explain(*separation)
         };
-        self.partings.iter().copied().filter(is_guessed).collect()
+        self.separations.iter().copied().filter(is_guessed).collect()
     }
 
-    /// The error for a parting whose object could also be renamed.
-    pub(super) fn ambiguous_parting(&self, parting: Parting) -> Diagnostic {
+    /// The error for a separation whose object could also be renamed.
+    pub(super) fn ambiguous_separation(&self, separation: Separation) -> Diagnostic {
         let rows = self.request.rows;
-        let node = &self.nodes[parting.node];
+        let node = &self.nodes[separation.node];
         let label = &node.resource.label;
-        let own = self.object_text(parting.row);
+        let own = self.object_text(separation.row);
         let taken = node.row.filter(|row| rows[*row].is_live());
-        let taker = self.row_nodes[parting.row].map(|taker| &self.node(taker).resource.label);
+        let taker = self.row_nodes[separation.row].map(|taker| &self.node(taker).resource.label);
         let gets = taken.map_or_else(
             || "gets a new object".to_owned(),
             |row| format!("takes over {} from `{}`", self.object_text(row), rows[row].label),
@@ -60,7 +60,7 @@ impl RequestIndex<'_> {
             format!("Cannot tell whether `{label}` renames its object {own}, or {gets} while {own} {fate}");
         let alias = match (taken, taker) {
             (Some(row), _) => Some((label, row)),
-            (None, taker) => taker.map(|taker| (taker, parting.row)),
+            (None, taker) => taker.map(|taker| (taker, separation.row)),
         };
         // A template's alias cannot be a logical id that is still in use.
         let by_name = match alias {
@@ -73,7 +73,7 @@ impl RequestIndex<'_> {
             "to rename, free each name in one apply and use it in the next; a swap needs a temporary name. To leave \
              every object its name, {by_name}"
         );
-        self.ambiguity(parting.node, message, hint)
+        self.ambiguity(separation.node, message, hint)
     }
 
     /// The error for a declaration that has only its label in common with a row of another stack or target.
@@ -112,39 +112,39 @@ impl RequestIndex<'_> {
     }
 }
 
-/// Rejects the guessed partings whose objects a plan by labels would update in place. For a provider that plans, only
+/// Rejects the guessed separations whose objects a plan by labels would update in place. For a provider that plans, only
 /// its answers to that plan's `questions` tell.
 pub(super) fn reject_possible_renames(
-    world: &RequestIndex<'_>,
+    index: &RequestIndex<'_>,
     opinions: &Opinions,
     questions: &mut Vec<Question>,
     found: &mut Diagnostics,
 ) {
-    let guessed = world.guessed_partings();
+    let guessed = index.guessed_separations();
     if guessed.is_empty() {
         return;
     }
     // The plan by labels is never applied, so its own errors do not count.
     let mut unreported = Diagnostics::default();
-    let staying: FxHashSet<usize> = guessed.iter().map(|parting| parting.node).collect();
-    let by_labels = RequestIndex::build(world.request, UncheckedMove::Impossible, staying);
+    let staying: FxHashSet<usize> = guessed.iter().map(|separation| separation.node).collect();
+    let by_labels = RequestIndex::build(index.request, UncheckedMove::Impossible, staying);
     let Some(links) = Links::new(&by_labels, &mut unreported) else { return };
     let mut draft = PlanDraft::new(&by_labels, &links);
     draft.add_resolves(&UndeclaredPolicies::new(&by_labels));
-    let mut consultation = Consultation::new(&by_labels, opinions);
-    let mut planner = ResourcePlanner::new(&mut draft, &mut consultation, &mut unreported);
+    let mut provider_round = ProviderRound::new(&by_labels, opinions);
+    let mut planner = ResourcePlanner::new(&mut draft, &mut provider_round, &mut unreported);
     for node in &links.order {
         planner.plan_resource(*node);
     }
-    questions.extend(consultation.take_questions());
+    questions.extend(provider_round.take_questions());
     // The edit is ambiguous if pairing by label would rename the object in place.
-    for parting in guessed {
-        let Some(outcome) = draft.planned_outcomes[parting.node] else { continue };
+    for separation in guessed {
+        let Some(outcome) = draft.planned_outcomes[separation.node] else { continue };
         let step = &draft.steps[outcome.step.index()];
         let is_rejected =
             matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|change| change.immutable));
         if step.action == Action::Update && !is_rejected {
-            found.push(world.ambiguous_parting(parting));
+            found.push(index.ambiguous_separation(separation));
         }
     }
 }

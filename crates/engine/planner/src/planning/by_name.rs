@@ -138,7 +138,7 @@ impl RequestIndex<'_> {
             return None;
         }
         let object = row.current.as_ref()?;
-        ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
+        ObjectName::from_object(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
     }
 
     /// The values that a declaration has at the naming paths, as one text; `None` if one is not known.

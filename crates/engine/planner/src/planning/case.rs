@@ -22,16 +22,16 @@ pub(crate) struct DeclaredResource<'w, 'a> {
 
 impl<'w, 'a> DeclaredResource<'w, 'a> {
     /// The resource with this index; `None` if its type is unknown.
-    pub(crate) fn new(world: &'w RequestIndex<'a>, index: u32) -> Option<Self> {
-        let node = world.node(index);
-        let entry = world.kind(node.kind);
+    pub(crate) fn new(index: &'w RequestIndex<'a>, position: u32) -> Option<Self> {
+        let node = index.node(position);
+        let entry = index.kind(node.kind);
         Some(Self {
-            index,
+            index: position,
             node,
             schema: entry.schema()?,
             capabilities: entry.capabilities()?,
-            row: node.row.map(|row| &world.request.rows[row]),
-            seen: node.row.map_or(ReadResult::NotRead, |row| world.seen[row]),
+            row: node.row.map(|row| &index.request.rows[row]),
+            seen: node.row.map_or(ReadResult::NotRead, |row| index.seen[row]),
             adopts: false,
         })
     }

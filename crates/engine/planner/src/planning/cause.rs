@@ -21,29 +21,29 @@ pub(crate) fn link(text: impl Into<String>, place: Option<SourceRange>) -> Cause
 }
 
 /// The source location of a resource's declaration.
-pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<SourceRange> {
+pub(crate) fn declaration_place(index: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<SourceRange> {
     // A resource that was rebuilt from its row is not in the source.
     if resource.handling.follows.is_some() {
         return None;
     }
-    world.request.desired.source_map.key_place(&resource.path)
+    index.request.desired.source_map.key_place(&resource.path)
 }
 
 /// The source location of a resource's property.
 pub(crate) fn property_place(
-    world: &RequestIndex<'_>,
+    index: &RequestIndex<'_>,
     resource: &ResourceDesired,
     path: &Path,
 ) -> Option<SourceRange> {
     if resource.handling.follows.is_some() {
         return None;
     }
-    world.request.desired.source_map.place(&resource.properties_path.join(path))
+    index.request.desired.source_map.place(&resource.properties_path.join(path))
 }
 
 /// A one-link cause at a resource's declaration. `what` continues a sentence that begins with the label.
-pub(crate) fn cause_about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
-    Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
+pub(crate) fn cause_about(index: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
+    Cause::new(format!("`{}` {what}", resource.label), declaration_place(index, resource))
 }
 
 /// The links of the changes that only the state records.
@@ -113,7 +113,7 @@ impl PlanDraft<'_, '_> {
 
     /// The shortened cause of the step that a reference waits for: its first links and its root.
     fn inherited(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
-        let Referent::Node(node) = self.world.find(case.node.stack, &reference.to) else { return Vec::new() };
+        let Referent::Node(node) = self.index.find(case.node.stack, &reference.to) else { return Vec::new() };
         let Some(planned_outcome) = self.planned_outcomes[node as usize] else { return Vec::new() };
         let links = &self.steps[planned_outcome.step.index()].cause.0;
         let Some((root, rest)) = links.split_last() else { return Vec::new() };
@@ -125,7 +125,7 @@ impl PlanDraft<'_, '_> {
     pub(crate) fn locate(&self, resource: &ResourceDesired, patch: &mut [PatchOp]) {
         for operation in patch {
             if operation.after.is_some() {
-                operation.place = property_place(self.world, resource, &operation.path);
+                operation.place = property_place(self.index, resource, &operation.path);
             }
         }
     }

@@ -14,13 +14,13 @@ use formwork_core_model::{
 };
 
 /// The declared resources in an order that has dependencies first, and covering resources as late as it can.
-pub(super) fn order_covering_last(world: &RequestIndex<'_>, links: &Links) -> Vec<u32> {
-    let mut is_late = vec![false; world.nodes.len()];
+pub(super) fn order_covering_last(index: &RequestIndex<'_>, links: &Links) -> Vec<u32> {
+    let mut is_late = vec![false; index.nodes.len()];
     let mut early = Vec::with_capacity(links.order.len());
     let mut late = Vec::new();
     for &node in &links.order {
-        let covers = !world.request.hints.coverage(&world.node(node).resource.type_name).is_empty();
-        if covers || links.nodes.of(node as usize).iter().any(|on| is_late[*on as usize]) {
+        let covers = !index.request.hints.coverage(&index.node(node).resource.type_name).is_empty();
+        if covers || links.nodes.successors(node as usize).iter().any(|on| is_late[*on as usize]) {
             is_late[node as usize] = true;
             late.push(node);
         } else {
@@ -86,7 +86,7 @@ pub(super) fn wait_for_covered(plugins: &PluginHints, steps: &mut [Step]) {
         }
         // An update without changes of its own exists only to cover the new objects.
         if step.action == Action::Update && step.patch == Patch::Final(Vec::new()) {
-            step.cause = Cause::of(cause, step.place.clone());
+            step.cause = Cause::new(cause, step.place.clone());
         }
     }
 }

@@ -33,19 +33,19 @@ impl<'d, 'a> Draws<'d, 'a> {
 
     /// Whether a reference in a stack names a generator that draws, or a value that another resource passes on from there.
     pub(super) fn reach(&self, stack: usize, reference: &Ref) -> bool {
-        let Referent::Node(node) = self.draft.world.find(stack, &reference.to) else { return false };
+        let Referent::Node(node) = self.draft.index.find(stack, &reference.to) else { return false };
         let Some(step) = self.draft.last_step(node) else { return false };
         if is_generator(&step.type_name) {
             return step.action == Action::Create || draws_again(step);
         }
-        if self.foreseen.get(&node).is_some_and(|opinion| opinion.stand_in_outputs.is_some()) {
+        if self.foreseen.get(&node).is_some_and(|opinion| opinion.dummy_value_outputs.is_some()) {
             return reference.visibility == Visibility::Opaque;
         }
         // Only secrets are followed, which keeps a long chain of other references cheap.
         let passed = step.after.as_ref().zip(property(reference)).and_then(|(after, path)| after.at(&path));
         passed.is_some_and(|value| {
             matches!(value, Planned::Leaf(PlannedLeaf::Unknown { secret: true, .. }))
-                && self.are_awaited_by(self.draft.world.node(node).stack, &value)
+                && self.are_awaited_by(self.draft.index.node(node).stack, &value)
         })
     }
 }

@@ -54,21 +54,21 @@ type Wait = (usize, usize);
 /// Moves deletes ahead of the deletes of the objects that they refer to. Warns if a dependent cannot be
 /// deleted first.
 pub(crate) fn referrers_first(
-    world: &RequestIndex<'_>,
+    index: &RequestIndex<'_>,
     mut steps: Vec<Step>,
     bases: &mut [BaseRow],
     found: &mut Diagnostics,
 ) -> Vec<Step> {
     if !steps.iter().any(deletes)
-        || world.request.kind == OperationKind::Delete && !steps.iter().any(is_delete_first)
+        || index.request.kind == OperationKind::Delete && !steps.iter().any(is_delete_first)
     {
         return steps;
     }
-    let all = (Waits { world, steps: &steps, rotates: steps.iter().any(generator::draws_again) }).by_reason();
+    let all = (Waits { index, steps: &steps, rotates: steps.iter().any(generator::draws_again) }).by_reason();
     let has_early_delete = [WaitReason::Reachable, WaitReason::Cleared, WaitReason::Overlapped]
         .iter()
         .any(|reason| all.contains_key(reason));
-    if !has_early_delete && !steps.iter().any(|step| is_delete_first(step) || is_rename(world, step)) {
+    if !has_early_delete && !steps.iter().any(|step| is_delete_first(step) || is_rename(index, step)) {
         return steps;
     }
     // Add the waits strongest first, so that a cycle loses its weakest one.
@@ -84,8 +84,8 @@ pub(crate) fn referrers_first(
     // Every delete that the first wave waits for joins that wave, and keeps only the waits that were
     // accepted.
     for at in in_first_wave(&steps, &graph) {
-        if is_removal(&steps[at]) || graph.of(at).iter().any(|on| deletes(&steps[*on])) {
-            let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
+        if is_removal(&steps[at]) || graph.successors(at).iter().any(|on| deletes(&steps[*on])) {
+            let after: BTreeSet<StepId> = graph.successors(at).iter().map(|on| steps[*on].id).collect();
             steps[at].wave = 0;
             steps[at].after_steps = after.into_iter().collect();
         }
@@ -99,7 +99,7 @@ pub(crate) fn referrers_first(
 
 /// Collects the waits between steps, with their reasons.
 struct Waits<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     steps: &'w [Step],
     /// Whether a generator draws a new value.
     rotates: bool,
@@ -115,7 +115,7 @@ impl Waits<'_, '_> {
             follows[on] |= is_delete_first(&self.steps[at]);
             waits.entry(reason).or_default().push((at, on));
         }
-        for wait in super::in_the_way::waits(self.world, self.steps) {
+        for wait in super::in_the_way::waits(self.index, self.steps) {
             let reason = if self.steps[wait.0].action == Action::Update {
                 WaitReason::Overlapped
             } else {
@@ -201,11 +201,11 @@ impl Waits<'_, '_> {
     /// The reason, if any, why an update waits for the delete of an object that refers to its own.
     fn before_update(&self, update: &Step, delete: &Step) -> Option<WaitReason> {
         // A rename does not affect an object that can be updated to the new name.
-        let bond = is_rename(self.world, update).then(|| self.bond(delete, update));
+        let bond = is_rename(self.index, update).then(|| self.bond(delete, update));
         if let Some(bond) = bond.filter(|bond| *bond != WaitReason::Named) {
             return Some(bond);
         }
-        let kind = self.world.request.catalog.kind_of(&update.type_name);
+        let kind = self.index.request.catalog.kind_of(&update.type_name);
         let is_needed = match delete.action {
             _ if kind.only_passes_values() || delete.when != Condition::Always => false,
             // The holder of a secret stays until the other users have the new value.
@@ -245,7 +245,7 @@ impl Waits<'_, '_> {
             self.row(referrer).and_then(|row| row.current.as_ref())
         };
         let sent = current.map(|object| &object.sent).or(referrer.before.as_ref());
-        match sent.zip(self.row(named)).map(|(sent, to)| bond(self.world, &referrer.type_name, sent, to)) {
+        match sent.zip(self.row(named)).map(|(sent, to)| bond(self.index, &referrer.type_name, sent, to)) {
             Some(Bond::Part) => WaitReason::Contains,
             Some(Bond::Fixed) => WaitReason::NamedImmutably,
             Some(Bond::Loose) | None => WaitReason::Named,
@@ -254,7 +254,7 @@ impl Waits<'_, '_> {
 
     fn row(&self, step: &Step) -> Option<&Row> {
         let id = step.row.existing()?;
-        self.world.row_index.get(id).map(|at| &self.world.request.rows[*at])
+        self.index.row_index.get(id).map(|at| &self.index.request.rows[*at])
     }
 }
 
@@ -272,7 +272,7 @@ fn inherited(steps: &[Step], graph: &Acyclic) -> Vec<Wait> {
             None if is_delete_first(&steps[at]) => awaited(&steps[at]).collect(),
             None => continue,
         };
-        for below in graph.of(at).iter().filter(|on| is_removal(&steps[**on])) {
+        for below in graph.successors(at).iter().filter(|on| is_removal(&steps[**on])) {
             from_above[*below].get_or_insert_default().extend(&needed);
         }
     }
@@ -284,7 +284,7 @@ fn in_first_wave(steps: &[Step], graph: &Acyclic) -> BTreeSet<usize> {
     let mut open: Vec<usize> = (0..steps.len()).filter(|at| !is_late(&steps[*at])).collect();
     let mut found: BTreeSet<usize> = open.iter().copied().collect();
     while let Some(at) = open.pop() {
-        open.extend(graph.of(at).iter().filter(|on| found.insert(**on)));
+        open.extend(graph.successors(at).iter().filter(|on| found.insert(**on)));
     }
     found
 }
@@ -317,9 +317,9 @@ fn is_delete_first(step: &Step) -> bool {
 }
 
 /// Whether a step is an update that renames its object.
-fn is_rename(world: &RequestIndex<'_>, step: &Step) -> bool {
+fn is_rename(index: &RequestIndex<'_>, step: &Step) -> bool {
     step.action == Action::Update
-        && (world.kind_of(&step.type_name).and_then(|kind| world.kind(kind).rules.as_deref()))
+        && (index.kind_of(&step.type_name).and_then(|kind| index.kind(kind).rules.as_deref()))
             .is_some_and(|rules| renames(step, rules.schema(), rules.capabilities()))
 }
 

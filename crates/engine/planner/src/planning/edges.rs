@@ -14,29 +14,29 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The declared resources that have a parent type, indexed by that type.
 pub(crate) struct Children<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     of_type: FxHashMap<TypeName, Vec<u32>>,
 }
 
 impl<'w, 'a> Children<'w, 'a> {
     /// Builds the index. It stays empty unless some declared type has runtime dependencies.
-    pub(crate) fn new(world: &'w RequestIndex<'a>) -> Self {
+    pub(crate) fn new(index: &'w RequestIndex<'a>) -> Self {
         let mut of_type: FxHashMap<TypeName, Vec<u32>> = FxHashMap::default();
-        if world.nodes.iter().any(|node| world.kind(node.kind).has_runtime_dependencies) {
-            for at in 0..narrow(world.nodes.len()) {
-                if let Some(parent) = parent_of(world, at) {
+        if index.nodes.iter().any(|node| index.kind(node.kind).has_runtime_dependencies) {
+            for at in 0..narrow(index.nodes.len()) {
+                if let Some(parent) = parent_of(index, at) {
                     of_type.entry(parent.type_name.clone()).or_default().push(at);
                 }
             }
         }
-        Self { world, of_type }
+        Self { index, of_type }
     }
 
     /// The declared children of a resource's runtime dependencies.
     pub(crate) fn used_by(&self, node: u32) -> Vec<u32> {
-        let world = self.world;
-        let user = world.node(node);
-        let entry = world.kind(user.kind);
+        let index = self.index;
+        let user = index.node(node);
+        let entry = index.kind(user.kind);
         if !entry.has_runtime_dependencies || self.of_type.is_empty() {
             return Vec::new();
         }
@@ -45,8 +45,8 @@ impl<'w, 'a> Children<'w, 'a> {
         user.resource.properties.for_each_leaf(&mut |path, leaf| {
             if schema.edge_kind(path) == EdgeKind::RuntimeDependency {
                 for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
-                    if let Referent::Node(to) = world.find(user.stack, &reference.to) {
-                        used.extend(self.of(to).filter(|child| *child != node));
+                    if let Referent::Node(to) = index.find(user.stack, &reference.to) {
+                        used.extend(self.declared_in(to).filter(|child| *child != node));
                     }
                 });
             }
@@ -55,41 +55,41 @@ impl<'w, 'a> Children<'w, 'a> {
     }
 
     /// The declared children of a resource.
-    fn of(&self, parent: u32) -> impl Iterator<Item = u32> {
-        let children = self.of_type.get(&self.world.node(parent).resource.type_name);
+    fn declared_in(&self, parent: u32) -> impl Iterator<Item = u32> {
+        let children = self.of_type.get(&self.index.node(parent).resource.type_name);
         let children = children.into_iter().flatten().copied();
-        children.filter(move |child| is_part_of(self.world, *child, parent))
+        children.filter(move |child| is_part_of(self.index, *child, parent))
     }
 }
 
 /// The parent type of a declared resource.
-fn parent_of<'w>(world: &'w RequestIndex<'_>, node: u32) -> Option<&'w Parent> {
-    world.kind(world.node(node).kind).rules.as_deref()?.parent()
+fn parent_of<'w>(index: &'w RequestIndex<'_>, node: u32) -> Option<&'w Parent> {
+    index.kind(index.node(node).kind).rules.as_deref()?.parent()
 }
 
 /// Whether `child` declares every value that identifies `parent` as its parent.
-fn is_part_of(world: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
-    let Some(declared) = parent_of(world, child) else { return false };
-    let carries = |mapping: &ListParameter| carries(world, child, parent, mapping);
+fn is_part_of(index: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
+    let Some(declared) = parent_of(index, child) else { return false };
+    let carries = |mapping: &ListParameter| carries(index, child, parent, mapping);
     !declared.list_parameters.is_empty() && declared.list_parameters.iter().all(carries)
 }
 
 /// Whether `child` declares the value of `parent` that one list parameter names.
-fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
-    let part = world.node(child);
-    let whole = world.node(parent);
+fn carries(index: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
+    let part = index.node(child);
+    let whole = index.node(parent);
     let there = whole.resource.properties.at(&dotted(&mapping.parent_property));
     match part.resource.properties.at(&dotted(&mapping.parameter)) {
-        Some(Expr::Leaf(ExprLeaf::Ref(reference))) => match world.find(part.stack, &reference.to) {
+        Some(Expr::Leaf(ExprLeaf::Ref(reference))) => match index.find(part.stack, &reference.to) {
             Referent::Node(to) if to == parent => true,
-            Referent::Node(to) if world.node(to).resource.type_name == whole.resource.type_name => false,
+            Referent::Node(to) if index.node(to).resource.type_name == whole.resource.type_name => false,
             // Both refer to the same value of a third resource.
             found => matches!(there, Some(Expr::Leaf(ExprLeaf::Ref(other)))
-                if other.path == reference.path && world.find(whole.stack, &other.to) == found),
+                if other.path == reference.path && index.find(whole.stack, &other.to) == found),
         },
         Some(Expr::Plain(value)) => match there {
             Some(Expr::Plain(other)) => same(&value, &other),
-            _ => world.object_of(parent).is_some_and(|(object, answered)| {
+            _ => index.object_of(parent).is_some_and(|(object, answered)| {
                 let shown = answered.at(&dotted(&mapping.parent_property)).as_ref().map(Stored::comparable);
                 shown.is_some_and(|shown| same(&shown, &value)) || value == object.native_id.as_str()
             }),
@@ -104,23 +104,23 @@ pub(super) fn dotted(name: &str) -> Path {
 }
 
 /// The rows that a row refers to only by `attachesTo` edges. They are deleted before it.
-pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
+pub(crate) fn reached_through(index: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let mut through = FxHashSet::default();
-    let Some(object) = &world.request.rows[row].current else { return through };
-    let entry = world.kind_of(&object.type_name).map(|kind| world.kind(kind));
+    let Some(object) = &index.request.rows[row].current else { return through };
+    let entry = index.kind_of(&object.type_name).map(|kind| index.kind(kind));
     let Some(schema) = entry.filter(|entry| entry.attaches).and_then(|entry| entry.schema()) else {
         return through;
     };
-    let Some(stack) = world.row_stacks[row] else { return through };
-    let references = &world.request.rows[row].references;
-    let referred: Vec<usize> = references.iter().filter_map(|id| world.row_index.get(id)).copied().collect();
+    let Some(stack) = index.row_stacks[row] else { return through };
+    let references = &index.request.rows[row].references;
+    let referred: Vec<usize> = references.iter().filter_map(|id| index.row_index.get(id)).copied().collect();
     let mut others = FxHashSet::default();
     let mut runs_on = FxHashSet::default();
     object.sent.for_each_leaf(&mut |path: &Path, leaf: &StoredLeaf| {
         let StoredLeaf::Resolved { reference, sent } = leaf else { return };
         // A row that has been renamed since is still found by its object's id.
-        let named = || referred.iter().copied().find(|row| is_id_of(&world.request.rows[*row], sent));
-        let Some(to) = world.find_row(stack, &reference.to).or_else(named) else { return };
+        let named = || referred.iter().copied().find(|row| is_id_of(&index.request.rows[*row], sent));
+        let Some(to) = index.find_row(stack, &reference.to).or_else(named) else { return };
         let kind = schema.edge_kind(path);
         let set = if kind == EdgeKind::AttachesTo { &mut through } else { &mut others };
         set.insert(to);
@@ -130,16 +130,16 @@ pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet
     });
     // The reversed order does not apply to a row that is also referred to in another way, or that is a child
     // of a runtime dependency.
-    let is_used = |row: usize| runs_on.iter().any(|whole| is_child(world, row, *whole));
+    let is_used = |row: usize| runs_on.iter().any(|whole| is_child(index, row, *whole));
     through.retain(|to| !others.contains(to) && !is_used(*to));
     through
 }
 
 /// Whether a row is a child of `whole`: it was sent every value that identifies that parent.
-fn is_child(world: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
-    let part = &world.request.rows[row];
-    let whole = &world.request.rows[whole];
-    let kind = world.kind_of(&part.type_name).map(|kind| world.kind(kind));
+fn is_child(index: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
+    let part = &index.request.rows[row];
+    let whole = &index.request.rows[whole];
+    let kind = index.kind_of(&part.type_name).map(|kind| index.kind(kind));
     let Some(parent) = kind.and_then(|kind| kind.rules.as_deref()?.parent()) else { return false };
     if parent.type_name != whole.type_name || !part.references.contains(&whole.id) {
         return false;
@@ -171,8 +171,8 @@ pub(super) enum Bond {
 }
 
 /// The bond from an object to the row `to`, judged by the object's type and sent properties.
-pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
-    let Some(rules) = world.kind_of(type_name).and_then(|kind| world.kind(kind).rules.as_deref()) else {
+pub(super) fn bond(index: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
+    let Some(rules) = index.kind_of(type_name).and_then(|kind| index.kind(kind).rules.as_deref()) else {
         return Bond::Loose;
     };
     let is_at = |path: Path| sent.at(&path).is_some_and(|value| names(&value, to));
@@ -188,15 +188,15 @@ pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored
 }
 
 /// The rows that a row is bound to by parent or create-only references, directly or indirectly.
-pub(super) fn rows_bound_to(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
-    let rows = world.request.rows;
+pub(super) fn rows_bound_to(index: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
+    let rows = index.request.rows;
     let mut held = FxHashSet::default();
     let mut open = vec![row];
     while let Some(at) = open.pop() {
         let Some(object) = &rows[at].current else { continue };
-        let named = rows[at].references.iter().filter_map(|id| world.row_index.get(id));
+        let named = rows[at].references.iter().filter_map(|id| index.row_index.get(id));
         let bound =
-            named.filter(|to| bond(world, &object.type_name, &object.sent, &rows[**to]) != Bond::Loose);
+            named.filter(|to| bond(index, &object.type_name, &object.sent, &rows[**to]) != Bond::Loose);
         open.extend(bound.filter(|to| held.insert(**to)));
     }
     held

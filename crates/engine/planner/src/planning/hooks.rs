@@ -11,16 +11,16 @@ use std::collections::BTreeMap;
 
 /// Sets the hooks of each step, as its type reports them. `announced` has the hooks that dry runs named, by
 /// row.
-pub(crate) fn add_hooks(world: &RequestIndex<'_>, plan: &mut Plan, announced: &FxHashMap<RowRef, Json>) {
+pub(crate) fn add_hooks(index: &RequestIndex<'_>, plan: &mut Plan, announced: &FxHashMap<RowRef, Json>) {
     set_hooks(plan, |plan, step| {
-        let rules = world.kind(world.kind_of(&step.type_name)?).rules.as_deref()?;
-        let position = step.row.existing().and_then(|id| world.row_index.get(id));
-        let observed = match position.map(|position| world.seen[*position]) {
+        let rules = index.kind(index.kind_of(&step.type_name)?).rules.as_deref()?;
+        let position = step.row.existing().and_then(|id| index.row_index.get(id));
+        let observed = match position.map(|position| index.seen[*position]) {
             Some(ReadResult::Present(properties)) => Some(properties),
             _ => None,
         };
         let announced = announced.get(&step.row);
-        rules.hooks(&HookQuery { plan, rows: world.request.rows, step, observed, announced })
+        rules.hooks(&HookQuery { plan, rows: index.request.rows, step, observed, announced })
     });
 }
 

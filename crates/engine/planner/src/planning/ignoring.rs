@@ -8,13 +8,13 @@ use formwork_core_model::{CHANGED_SECRETS, Certainty, Object, Ownership, PatchOp
 
 /// For each resource whose observation differs at ignored paths: the index of its node, and the observation
 /// with those differences undone.
-pub(super) fn observations_without_ignored(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
-    let quiet = world.nodes.iter().enumerate().filter_map(|(at, node)| {
+pub(super) fn observations_without_ignored(index: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
+    let quiet = index.nodes.iter().enumerate().filter_map(|(at, node)| {
         let ignored = node.ignored.as_ref()?;
-        let (object, seen) = world.row_object(node.row?)?;
+        let (object, seen) = index.row_object(node.row?)?;
         // An update that keeps an ignored secret reports its change too, so the echo may contain that report.
         let quiet = (*seen != object.echo || seen.at(&Path::of([CHANGED_SECRETS])).is_some())
-            .then(|| ignored.as_answered(world.kind(node.kind).schema(), seen, &object.echo))?;
+            .then(|| ignored.as_answered(index.kind(node.kind).schema(), seen, &object.echo))?;
         (quiet != *seen).then_some((at, quiet))
     });
     quiet.collect()

@@ -15,43 +15,43 @@ use rustc_hash::FxHashMap;
 type Spot = (TargetName, TypeName, Vec<String>);
 
 fn spot(
-    world: &RequestIndex<'_>,
+    index: &RequestIndex<'_>,
     type_name: &TypeName,
     target: &TargetName,
     properties: TextAt<'_>,
 ) -> Option<Spot> {
-    let hint = world.request.hints.conflict(type_name)?;
+    let hint = index.request.hints.conflict(type_name)?;
     Some((target.clone(), hint.types.first()?.clone(), hint.values(properties)?))
 }
 
-fn spot_of(world: &RequestIndex<'_>, object: &Object) -> Option<Spot> {
-    spot(world, &object.type_name, &object.target.name, &|path| stored_text(&object.sent, path))
+fn spot_of(index: &RequestIndex<'_>, object: &Object) -> Option<Spot> {
+    spot(index, &object.type_name, &object.target.name, &|path| stored_text(&object.sent, path))
 }
 
 /// Whether an object is in the way of its replacement by one of another type.
-pub(super) fn blocks_successor(world: &RequestIndex<'_>, node: usize, object: &Object) -> bool {
-    let resource = world.nodes[node].resource;
-    let declared = |path: &_| match world.declared(node, path) {
+pub(super) fn blocks_successor(index: &RequestIndex<'_>, node: usize, object: &Object) -> bool {
+    let resource = index.nodes[node].resource;
+    let declared = |path: &_| match index.declared(node, path) {
         super::matching::MatchValue::Known(value) => value.as_str().map(str::to_owned),
         _ => None,
     };
-    let new = resource.target.as_ref().and_then(|target| spot(world, &resource.type_name, target, &declared));
-    new.is_some() && new == spot_of(world, object)
+    let new = resource.target.as_ref().and_then(|target| spot(index, &resource.type_name, target, &declared));
+    new.is_some() && new == spot_of(index, object)
 }
 
 /// The types of the objects that a plan deletes with their resources, by their spots.
 pub(super) struct Obstacles(FxHashMap<Spot, Vec<TypeName>>);
 
 impl Obstacles {
-    pub(super) fn of(world: &RequestIndex<'_>) -> Self {
+    pub(super) fn from_index(index: &RequestIndex<'_>) -> Self {
         let mut types: FxHashMap<Spot, Vec<TypeName>> = FxHashMap::default();
-        for (at, row) in world.request.rows.iter().enumerate() {
+        for (at, row) in index.request.rows.iter().enumerate() {
             let is_removed =
-                world.row_nodes[at].is_none() && world.row_stacks[at].is_some() && world.is_removed(at);
+                index.row_nodes[at].is_none() && index.row_stacks[at].is_some() && index.is_removed(at);
             if is_removed
                 && let Some(object) =
                     row.current.as_ref().filter(|object| object.deletion_policy == DeletionPolicy::Delete)
-                && let Some(spot) = spot_of(world, object)
+                && let Some(spot) = spot_of(index, object)
             {
                 types.entry(spot).or_default().push(object.type_name.clone());
             }
@@ -60,17 +60,17 @@ impl Obstacles {
     }
 
     /// Whether one of the deletes may take a part of an object that stays, which must then be written again.
-    pub(super) fn overlap(&self, world: &RequestIndex<'_>, object: &Object) -> bool {
+    pub(super) fn overlap(&self, index: &RequestIndex<'_>, object: &Object) -> bool {
         let types =
-            if self.0.is_empty() { None } else { spot_of(world, object).and_then(|spot| self.0.get(&spot)) };
+            if self.0.is_empty() { None } else { spot_of(index, object).and_then(|spot| self.0.get(&spot)) };
         types.is_some_and(|types| types.iter().any(|removed| *removed != object.type_name))
     }
 }
 
 /// The writes that wait for a delete, each with that delete, as indices.
-pub(super) fn waits(world: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usize)> {
+pub(super) fn waits(index: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usize)> {
     let named: Vec<&RowId> =
-        world.request.desired.stacks.iter().flat_map(|stack| &stack.deleted_first).collect();
+        index.request.desired.stacks.iter().flat_map(|stack| &stack.deleted_first).collect();
     let mut requested = Vec::new();
     let mut by_spot: FxHashMap<Spot, Vec<&Step>> = FxHashMap::default();
     for step in steps
@@ -78,10 +78,10 @@ pub(super) fn waits(world: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usi
         .filter(|step| matches!(step.action, Action::Delete { .. }) && step.when == Condition::Always)
     {
         let Some(id) = step.row.existing() else { continue };
-        let object = world.row_index.get(id).and_then(|at| world.request.rows[*at].current.as_ref());
+        let object = index.row_index.get(id).and_then(|at| index.request.rows[*at].current.as_ref());
         if named.contains(&id) {
             requested.push(step);
-        } else if let Some(spot) = object.and_then(|object| spot_of(world, object)) {
+        } else if let Some(spot) = object.and_then(|object| spot_of(index, object)) {
             by_spot.entry(spot).or_default().push(step);
         }
     }
@@ -96,7 +96,7 @@ pub(super) fn waits(world: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usi
             continue;
         }
         let spot =
-            spot(world, &write.type_name, &write.target.name, &|path| text_at(write.after.as_ref()?, path));
+            spot(index, &write.type_name, &write.target.name, &|path| text_at(write.after.as_ref()?, path));
         let known = spot.and_then(|spot| by_spot.get(&spot)).into_iter().flatten();
         let deletes = known.filter(|delete| delete.type_name != write.type_name).chain(&requested);
         waits.extend(deletes.map(|delete| (write.id.index(), delete.id.index())));

@@ -42,7 +42,7 @@ impl Slots {
 
 /// Converts the expressions of one stack to inputs.
 pub(crate) struct Binder<'r, 'a> {
-    pub(crate) world: &'r RequestIndex<'a>,
+    pub(crate) index: &'r RequestIndex<'a>,
     pub(crate) stack: usize,
     pub(crate) slots: &'r mut Slots,
     /// The properties that were last sent, for values that are kept.
@@ -145,16 +145,16 @@ impl Binder<'_, '_> {
 
     /// Stores a secret, and returns its slot and digest.
     fn slot(&mut self, value: &Json) -> (SlotId, Digest) {
-        let digest = digest_of(self.world.request.key, value);
+        let digest = digest_of(self.index.request.key, value);
         (self.slots.keep(digest, || Secret::new(value.clone())), digest)
     }
 
     /// Binds a reference to its row. This is done even if the value is known, so that the step uses the value
     /// at run time.
     fn bound(&self, reference: &Ref) -> Option<BoundRef> {
-        let row = match self.world.find(self.stack, &reference.to) {
-            Referent::Node(node) => self.world.node(node).name.clone(),
-            Referent::Row(row) => RowRef::Existing(self.world.request.rows[row].id.clone()),
+        let row = match self.index.find(self.stack, &reference.to) {
+            Referent::Node(node) => self.index.node(node).name.clone(),
+            Referent::Row(row) => RowRef::Existing(self.index.request.rows[row].id.clone()),
             Referent::Nothing | Referent::Several => return None,
         };
         Some(BoundRef { row, reference: reference.clone().into() })

@@ -52,32 +52,32 @@ fn path_of_ref(expr: &Expr, wanted: &dyn Fn(&Ref) -> bool) -> Option<Path> {
 
 impl Links {
     /// Builds the graph and reports invalid references. Returns `None` if there is a cycle.
-    pub(crate) fn new(world: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Self> {
+    pub(crate) fn new(index: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Self> {
         let mut linker = Linker {
-            world,
+            index,
             found,
             nodes: Vec::new(),
             rows: Vec::new(),
-            node_stamp: vec![0; world.nodes.len()],
-            row_stamp: vec![0; world.request.rows.len()],
+            node_stamp: vec![0; index.nodes.len()],
+            row_stamp: vec![0; index.request.rows.len()],
         };
-        let children = Children::new(world);
-        for node in 0..narrow(world.nodes.len()) {
+        let children = Children::new(index);
+        for node in 0..narrow(index.nodes.len()) {
             linker.link_dependencies(node);
             // A runtime dependency on a resource is also a dependency on its children.
             for used in children.used_by(node) {
                 linker.link(node, Referent::Node(used));
             }
         }
-        let nodes = Csr::new(world.nodes.len(), &linker.nodes);
-        let rows = Csr::new(world.nodes.len(), &linker.rows);
+        let nodes = Csr::new(index.nodes.len(), &linker.nodes);
+        let rows = Csr::new(index.nodes.len(), &linker.rows);
         match kahn(&nodes) {
             Ok(order) => Some(Self { nodes, rows, order }),
             Err(stuck) => {
                 let cycle = shortest_cycle(&nodes, &stuck);
-                let label = |node: u32| &world.node(node).resource.label;
-                let path_of = |from, to| dependency_path(world, from, to);
-                found.push(dependency_cycle(&cycle, label, path_of, &world.request.desired.source_map));
+                let label = |node: u32| &index.node(node).resource.label;
+                let path_of = |from, to| dependency_path(index, from, to);
+                found.push(dependency_cycle(&cycle, label, path_of, &index.request.desired.source_map));
                 None
             }
         }
@@ -85,23 +85,23 @@ impl Links {
 }
 
 /// The path at which one resource declares its dependency on another.
-fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path> {
-    let node = world.node(from);
-    let refers_to_target = |reference: &Ref| world.find(node.stack, &reference.to) == Referent::Node(to);
+fn dependency_path(index: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path> {
+    let node = index.node(from);
+    let refers_to_target = |reference: &Ref| index.find(node.stack, &reference.to) == Referent::Node(to);
     if let Some(path) = path_of_ref(&node.resource.properties, &refers_to_target) {
         return Some(node.resource.properties_path.join(&path));
     }
-    let label = &world.node(to).resource.label;
+    let label = &index.node(to).resource.label;
     if node.resource.target.as_ref().is_some_and(|target| target.as_str() == label.as_str()) {
         return Some(node.resource.path.key("target"));
     }
     let mut dependencies = node.resource.dependencies();
-    dependencies.find(|(on, _)| world.find(node.stack, on) == Referent::Node(to)).map(|(_, path)| path)
+    dependencies.find(|(on, _)| index.find(node.stack, on) == Referent::Node(to)).map(|(_, path)| path)
 }
 
 /// Collects the edges of the dependency graph, and reports the references that lead nowhere.
 struct Linker<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     found: &'w mut Diagnostics,
     nodes: Vec<(u32, u32)>,
     rows: Vec<(u32, u32)>,
@@ -113,16 +113,16 @@ struct Linker<'w, 'a> {
 impl Linker<'_, '_> {
     /// Adds the edges of one resource: for its references, its target and its explicit dependencies.
     fn link_dependencies(&mut self, from: u32) {
-        let world = self.world;
-        let node = world.node(from);
+        let index = self.index;
+        let node = index.node(from);
         for_each_ref(&node.resource.properties, &mut |reference| {
-            let found = world.find(node.stack, &reference.to);
+            let found = index.find(node.stack, &reference.to);
             if !self.link(from, found) {
                 self.report_reference(from, reference, found);
             }
         });
         if let Some(target) = &node.resource.target {
-            let found = world.find_target(node.stack, target);
+            let found = index.find_target(node.stack, target);
             if !self.link(from, found) {
                 self.report(from, target.as_str(), None, &node.resource.path.key("target"), found);
             }
@@ -131,15 +131,15 @@ impl Linker<'_, '_> {
         if node.resource.handling.follows.is_some()
             && let Some(row) = node.row
         {
-            for reference in &world.request.rows[row].references {
-                if let Some(row) = world.row_index.get(reference).copied() {
-                    self.link(from, world.row_nodes[row].map_or(Referent::Row(row), Referent::Node));
+            for reference in &index.request.rows[row].references {
+                if let Some(row) = index.row_index.get(reference).copied() {
+                    self.link(from, index.row_nodes[row].map_or(Referent::Row(row), Referent::Node));
                 }
             }
             return;
         }
         for (on, path) in node.resource.dependencies() {
-            let found = world.find(node.stack, &on);
+            let found = index.find(node.stack, &on);
             if !self.link(from, found) {
                 self.report(from, &target_text(&on), missing_in_stack(&on), &path, found);
             }
@@ -168,7 +168,7 @@ impl Linker<'_, '_> {
 
     /// Reports an invalid reference at the property that contains it.
     fn report_reference(&mut self, from: u32, reference: &Ref, found: Referent) {
-        let resource = self.world.node(from).resource;
+        let resource = self.index.node(from).resource;
         let below = path_of_ref(&resource.properties, &|other| other == reference).unwrap_or_default();
         let path = resource.properties_path.join(&below);
         self.report(from, &target_text(&reference.to), missing_in_stack(&reference.to), &path, found);
@@ -184,17 +184,17 @@ impl Linker<'_, '_> {
         path: &Path,
         found: Referent,
     ) {
-        let node = self.world.node(from);
-        let source = &self.world.request.desired.source_map;
+        let node = self.index.node(from);
+        let source = &self.index.request.desired.source_map;
         self.found.push(match found {
             Referent::Node(_) => self_reference(&node.resource.label, path, source),
             Referent::Several => several(to, path).at(source.place(path)),
             Referent::Nothing | Referent::Row(_) => {
                 let suggest = self.found.error_count() < MAX_SUGGESTIONS;
-                let nodes = self.world.nodes.iter().filter(|other| suggest && other.stack == node.stack);
+                let nodes = self.index.nodes.iter().filter(|other| suggest && other.stack == node.stack);
                 let labels = nodes.map(|other| other.resource.label.as_str());
                 let error = Diagnostic { detail: if_missing, ..unknown_reference(to, labels, path, source) };
-                explain_undeclared(error, to, self.world.request.desired, node.stack)
+                explain_undeclared(error, to, self.index.request.desired, node.stack)
             }
         });
     }

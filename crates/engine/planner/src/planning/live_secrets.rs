@@ -131,16 +131,16 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
     if request.imports.is_empty() {
         return None;
     }
-    let world = RequestIndex::new(request, &mut Diagnostics::default());
+    let index = RequestIndex::new(request, &mut Diagnostics::default());
     let mut imports = request.imports.clone();
-    for node in &world.nodes {
-        let import = ImportKey::of(node.resource).and_then(|key| imports.get_mut(&key));
+    for node in &index.nodes {
+        let import = ImportKey::from_resource(node.resource).and_then(|key| imports.get_mut(&key));
         let Some(Import::Free(row) | Import::AsItIs(row)) = import else { continue };
         let Some(object) = &mut row.current else { continue };
         let properties = &node.resource.properties;
         let mut declared = DeclaredSecrets::default();
         properties.for_each_leaf(&mut |path, leaf| {
-            if is_secret(&world, node.stack, leaf) {
+            if is_secret(&index, node.stack, leaf) {
                 declared.places.push(path.clone());
             }
             if let (ExprLeaf::Secret(secret), true) = (leaf, is_in_list(path)) {
@@ -149,7 +149,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
         });
         let contents = request.hints.contents(&object.type_name);
         // Add the declared properties that the schema makes secret.
-        if let Some(rules) = &world.kind(node.kind).rules {
+        if let Some(rules) = &index.kind(node.kind).rules {
             let has_value = |path: &Path| {
                 !matches!(
                     properties.at(path),
@@ -170,8 +170,8 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
 }
 
 /// Whether a declared leaf is or contains a secret, or refers to one.
-fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
-    let leads = |reference: &Ref| world.leads_to_secret(stack, std::slice::from_ref(reference));
+fn is_secret(index: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
+    let leads = |reference: &Ref| index.leads_to_secret(stack, std::slice::from_ref(reference));
     match leaf {
         ExprLeaf::Secret(_) => true,
         ExprLeaf::KeepPrevious => false,
@@ -183,18 +183,18 @@ fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
         }),
         ExprLeaf::Once(inner) => {
             let mut found = false;
-            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(world, stack, leaf));
+            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(index, stack, leaf));
             found
         }
     }
 }
 
 /// Conceals the old values of the properties that the steps make secret.
-pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
+pub(super) fn conceal_old_values(index: &RequestIndex<'_>, steps: &mut [Step]) {
     let writes = |step: &Step| match step.action {
         Action::Create | Action::Update | Action::Replace => true,
         // The old values in the record of a data source are those that it stores.
-        Action::Record => !world.abilities(&step.type_name).data_source,
+        Action::Record => !index.abilities(&step.type_name).data_source,
         _ => false,
     };
     // First find the secrets that each row's write declares.
@@ -202,8 +202,8 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
     for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
         let Some(after) = &step.after else { continue };
         let leads = |from: &[Ref]| {
-            let stack = world.request.desired.stacks.iter().position(|stack| stack.id == step.stack);
-            stack.is_some_and(|stack| world.leads_to_secret(stack, from))
+            let stack = index.request.desired.stacks.iter().position(|stack| stack.id == step.stack);
+            stack.is_some_and(|stack| index.leads_to_secret(stack, from))
         };
         let is_shown = |path: &Path| {
             let before = step.before.as_ref().and_then(|before| before.at(path));
@@ -226,7 +226,7 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         if !declared.places.is_empty() || !declared.listed.is_empty() {
             by_row.insert(
                 step.row.clone(),
-                declared.with_contents(world.request.hints.contents(&step.type_name)),
+                declared.with_contents(index.request.hints.contents(&step.type_name)),
             );
         }
     }
@@ -238,15 +238,15 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         let Some(declared) = by_row.get(&step.row) else { continue };
         if let Some(before) = &mut step.before {
             let copies = declared.copies_in(before, step.after.as_ref());
-            declared.conceal(before, &Path::root(), world.request.key);
+            declared.conceal(before, &Path::root(), index.request.key);
             for copy in &copies {
-                conceal_at(before, copy, &|plain| digest_of(world.request.key, plain));
+                conceal_at(before, copy, &|plain| digest_of(index.request.key, plain));
             }
         }
         let Patch::Final(patch) = &mut step.patch else { continue };
         for operation in patch {
             if let Some(before) = &mut operation.before {
-                declared.conceal(before, &operation.path, world.request.key);
+                declared.conceal(before, &operation.path, index.request.key);
             }
         }
     }
@@ -270,7 +270,7 @@ pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) 
 /// The arguments of a data source's last read, without the values that may have become secret. Its blocks have no
 /// identity, so if it gains a secret, that is every string which is no longer declared in the clear.
 pub(super) fn concealed_arguments(
-    world: &RequestIndex<'_>,
+    index: &RequestIndex<'_>,
     stack: usize,
     previous: &Stored,
     planned: &Planned,
@@ -288,7 +288,7 @@ pub(super) fn concealed_arguments(
     planned.for_each_leaf(&mut |path, leaf| {
         let is_new_secret = match leaf {
             PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => !earlier.contains(digest),
-            PlannedLeaf::Unknown { from, secret } => *secret || world.leads_to_secret(stack, from),
+            PlannedLeaf::Unknown { from, secret } => *secret || index.leads_to_secret(stack, from),
         };
         if is_new_secret {
             places.push(path.clone());
@@ -305,7 +305,7 @@ pub(super) fn concealed_arguments(
     };
     find_texts(&previous.masked(), &Path::root(), &is_gone, &mut places);
     for place in &places {
-        conceal_at(&mut previous, place, &|plain| digest_of(world.request.key, plain));
+        conceal_at(&mut previous, place, &|plain| digest_of(index.request.key, plain));
     }
     previous
 }

@@ -2,7 +2,7 @@
 
 use super::ambiguity::reject_possible_renames;
 use super::checks::Checks;
-use super::consult::Consultation;
+use super::consult::ProviderRound;
 use super::coverage::{order_covering_last, wait_for_covered};
 use super::draft::PlanDraft;
 use super::early_deletes::referrers_first;
@@ -34,49 +34,49 @@ pub(crate) fn make(
     let mut found = Diagnostics::default();
 
     // Match the declarations with rows. Changes at `ignoreChanges` paths are hidden from everything that follows.
-    let mut world = RequestIndex::new(request, &mut found);
-    world.report_new_labels(&mut found);
-    let observations = observations_without_ignored(&world);
-    world.use_observations(&observations);
-    let Some(links) = link_resources(&world, &mut found) else { return Err(found) };
-    reject_possible_renames(&world, opinions, questions, &mut found);
+    let mut index = RequestIndex::new(request, &mut found);
+    index.report_new_labels(&mut found);
+    let observations = observations_without_ignored(&index);
+    index.use_observations(&observations);
+    let Some(links) = link_resources(&index, &mut found) else { return Err(found) };
+    reject_possible_renames(&index, opinions, questions, &mut found);
     if found.has_errors() {
         return Err(found);
     }
 
     // The work that earlier operations have left unfinished comes before anything else.
-    let policies = UndeclaredPolicies::new(&world);
-    let mut draft = PlanDraft::new(&world, &links);
+    let policies = UndeclaredPolicies::new(&index);
+    let mut draft = PlanDraft::new(&index, &links);
     draft.add_resolves(&policies);
     draft.queue_undeclared_cleanups(&policies);
 
     // Plan the declared resources, with the help of their providers.
-    let mut consultation = Consultation::new(&world, opinions);
-    let mut slots = ResourcePlanner::new(&mut draft, &mut consultation, &mut found).plan_all();
-    questions.extend(consultation.take_questions());
-    consultation.report_opinions(&draft, &mut found);
+    let mut provider_round = ProviderRound::new(&index, opinions);
+    let mut slots = ResourcePlanner::new(&mut draft, &mut provider_round, &mut found).plan_all();
+    questions.extend(provider_round.take_questions());
+    provider_round.report_opinions(&draft, &mut found);
 
     // Add the deletes, and then the waits and warnings that depend on all steps.
     draft.delete_unresolved_children();
     plan_removals(&mut draft, &policies, &mut found);
     wait_for_covered(request.hints, &mut draft.steps);
-    Checks::new(&world, &mut found).warn_of_likely_mistakes(&draft.steps);
+    Checks::new(&index, &mut found).warn_of_likely_mistakes(&draft.steps);
 
     // Collect the data that is shown beside the plan, before the steps get other ids.
-    let partial_texts = partial_texts(&draft, consultation.foreseen());
-    let watched = watched_values(&draft, consultation.foreseen());
-    let provider_values = consultation.provider_values(&draft);
+    let partial_texts = partial_texts(&draft, provider_round.foreseen());
+    let watched = watched_values(&draft, provider_round.foreseen());
+    let provider_values = provider_round.provider_values(&draft);
 
     // The remaining passes reorder and annotate the steps.
     let PlanDraft { steps, mut bases, types, .. } = draft;
-    let steps = referrers_first(&world, steps, &mut bases, &mut found);
-    let stacks = planned_stacks(&world, &mut slots);
+    let steps = referrers_first(&index, steps, &mut bases, &mut found);
+    let stacks = planned_stacks(&index, &mut slots);
     if found.has_errors() {
         return Err(found);
     }
-    let steps = order_by_tiers(&world, steps, &mut bases);
-    let mut steps = publish_last(&world, &links, steps, &mut bases);
-    conceal_old_values(&world, &mut steps);
+    let steps = order_by_tiers(&index, steps, &mut bases);
+    let mut steps = publish_last(&index, &links, steps, &mut bases);
+    conceal_old_values(&index, &mut steps);
     let mut plan = Plan {
         format: PLAN_FORMAT,
         kind: request.kind,
@@ -88,30 +88,30 @@ pub(crate) fn make(
         restore: None,
         order: None,
     };
-    add_hooks(&world, &mut plan, &consultation.announced_hooks());
+    add_hooks(&index, &mut plan, &provider_round.announced_hooks());
     Ok(PlanOutput {
-        needed_drift: world.needed_drift(&plan),
+        needed_drift: index.needed_drift(&plan),
         plan,
         secrets: slots.secrets,
-        handover: consultation.handover(),
+        attachments: provider_round.attachments(),
         warnings: found,
-        findings: consultation.plugin_findings(),
+        findings: provider_round.plugin_findings(),
         partial_texts,
         provider_values,
         watched,
-        reports: consultation.reports(),
+        reports: provider_round.reports(),
     })
 }
 
 /// The dependencies of the resources, and the order in which they are planned; `None` if there is any error so far.
-fn link_resources(world: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Links> {
-    let links = Links::new(world, found);
-    report_outputs(world, found);
+fn link_resources(index: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Links> {
+    let links = Links::new(index, found);
+    report_outputs(index, found);
     if found.has_errors() {
         return None;
     }
     let mut links = links?;
     // A resource such as a grant on all tables is planned after the objects that it covers.
-    links.order = order_covering_last(world, &links);
+    links.order = order_covering_last(index, &links);
     Some(links)
 }

@@ -10,7 +10,7 @@
 //! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
 //! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
 
-use super::ambiguity::Parting;
+use super::ambiguity::Separation;
 use super::in_place::name_paths;
 use super::new_labels::Pair;
 use super::request_index::{RequestIndex, stack_key};
@@ -53,17 +53,17 @@ type Candidates = FxHashMap<(TypeName, RowKey), Vec<usize>>;
 
 /// See [`crate::possible_moves`].
 pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
-    let world = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
-    let moves = world.nodes.iter().filter_map(|node| {
+    let index = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
+    let moves = index.nodes.iter().filter_map(|node| {
         let at = node.row?;
         let resource = node.resource;
         let row = &request.rows[at];
-        let moved = world.moved.contains(&at) || row.label != resource.label;
+        let moved = index.moved.contains(&at) || row.label != resource.label;
         moved.then(|| Move {
             row: row.id.clone(),
-            stack: world.stack(node.stack).key.clone(),
+            stack: index.stack(node.stack).key.clone(),
             label: resource.label.clone(),
-            target: world.new_target(at).cloned(),
+            target: index.new_target(at).cloned(),
         })
     });
     moves.collect()
@@ -71,8 +71,8 @@ pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
 
 /// See [`crate::matched_rows`].
 pub(crate) fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
-    let world = RequestIndex::new(request, &mut Diagnostics::default());
-    world.nodes.iter().map(|node| node.row).collect()
+    let index = RequestIndex::new(request, &mut Diagnostics::default());
+    index.nodes.iter().map(|node| node.row).collect()
 }
 
 impl<'a> RequestIndex<'a> {
@@ -87,15 +87,17 @@ impl<'a> RequestIndex<'a> {
         }
         // Remember the rows that labels and aliases give, to detect where the names decide otherwise.
         let labelled: Vec<Option<usize>> = self.nodes.iter().map(|node| node.row).collect();
-        self.match_new_labels(|world| {
-            world.match_names();
-            if !candidates.is_empty() && world.match_identities(&candidates) {
-                world.match_names();
+        self.match_new_labels(|index| {
+            index.match_names();
+            if !candidates.is_empty() && index.match_identities(&candidates) {
+                index.match_names();
             }
         });
         for (node, row) in labelled.into_iter().enumerate() {
             match row.filter(|row| self.request.rows[*row].is_live()) {
-                Some(row) if self.nodes[node].row != Some(row) => self.partings.push(Parting { node, row }),
+                Some(row) if self.nodes[node].row != Some(row) => {
+                    self.separations.push(Separation { node, row })
+                }
                 None if !candidates.is_empty() => self.match_renamed_move(node, &candidates),
                 _ => {}
             }
@@ -148,7 +150,7 @@ impl<'a> RequestIndex<'a> {
             self.claim(node, Some(row));
             self.guessed_moves.push((node, row));
         } else {
-            self.partings.push(Parting { node, row });
+            self.separations.push(Separation { node, row });
         }
     }
 

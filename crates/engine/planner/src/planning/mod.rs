@@ -3,10 +3,10 @@
 //!
 //! # Terms
 //!
-//! - `world` is the indexed plan request, and `case` is the resource that is being planned.
+//! - `index` is the indexed plan request, and `case` is the resource that is being planned.
 //! - A *node* is a declared resource, or its index.
 //! - An open intent is an earlier provider call whose outcome is unknown.
-//! - A *parting* is a declaration that matching by name has separated from the row with its label.
+//! - A *separation* is a declaration that matching by name has separated from the row with its label.
 //! - *Marking* is a change of secrecy: a value becomes secret, or ceases to be.
 
 mod ambiguity;

@@ -4,7 +4,7 @@
 //!
 //! A tombstone is the row of a deleted resource.
 
-use super::ambiguity::Parting;
+use super::ambiguity::Separation;
 use super::matching::UncheckedMove;
 use super::new_labels::NewLabels;
 use crate::change::{IgnoredChanges, is_private};
@@ -117,7 +117,7 @@ pub(crate) struct RequestIndex<'a> {
     /// The declarations that keep the rows with their labels, whatever objects they name.
     pub(super) staying: FxHashSet<usize>,
     /// The declarations that have left the rows with their labels.
-    pub(super) partings: Vec<Parting>,
+    pub(super) separations: Vec<Separation>,
     /// The declarations that have a moved row although they give its object another name, each with that row.
     pub(super) guessed_moves: Vec<(usize, usize)>,
     pub(super) new_labels: NewLabels,
@@ -153,7 +153,7 @@ impl<'a> LabelIndex<'a> {
     }
 
     /// The indices of the entries with this stack and label, in order.
-    fn of(&self, stack: usize, label: &str) -> impl Iterator<Item = usize> {
+    fn find(&self, stack: usize, label: &str) -> impl Iterator<Item = usize> {
         let first = self.first.get(&(stack, label)).copied();
         std::iter::successors(first, |at| self.next[*at as usize]).map(|at| at as usize)
     }
@@ -171,18 +171,18 @@ impl<'a> RequestIndex<'a> {
         unchecked: UncheckedMove,
         found: &mut Diagnostics,
     ) -> Self {
-        let world = Self::build(request, unchecked, FxHashSet::default());
-        world.report_unknown_types(found);
-        found.extend(world.guessed_moves.iter().map(|(node, row)| world.ambiguous_move(*node, *row)));
-        let mut renames = world.guessed_partings();
-        renames.retain(|parting| world.could_rename(parting.node, parting.row));
+        let index = Self::build(request, unchecked, FxHashSet::default());
+        index.report_unknown_types(found);
+        found.extend(index.guessed_moves.iter().map(|(node, row)| index.ambiguous_move(*node, *row)));
+        let mut renames = index.guessed_separations();
+        renames.retain(|separation| index.could_rename(separation.node, separation.row));
         if renames.is_empty() {
-            return world;
+            return index;
         }
-        found.extend(renames.iter().map(|parting| world.ambiguous_parting(*parting)));
+        found.extend(renames.iter().map(|separation| index.ambiguous_separation(*separation)));
         // Index again with the ambiguous declarations on the rows with their labels. A caller that leaves those
         // declarations out of the plan then leaves out those rows too.
-        Self::build(request, unchecked, renames.iter().map(|parting| parting.node).collect())
+        Self::build(request, unchecked, renames.iter().map(|separation| separation.node).collect())
     }
 
     /// Builds the index without reporting anything. The nodes in `staying` keep the rows with their labels.
@@ -203,7 +203,7 @@ impl<'a> RequestIndex<'a> {
         let row_labels: Vec<_> = request.rows.iter().map(|row| of(row).map(|at| (at, &row.label))).collect();
         let row_index: FxHashMap<_, _> =
             request.rows.iter().enumerate().map(|(at, row)| (&row.id, at)).collect();
-        let mut world = Self {
+        let mut index = Self {
             request,
             nodes: Vec::with_capacity(desired.stacks.iter().map(|stack| stack.resources.len()).sum()),
             row_nodes: vec![None; request.rows.len()],
@@ -213,7 +213,7 @@ impl<'a> RequestIndex<'a> {
             moved: FxHashSet::default(),
             unchecked,
             staying,
-            partings: Vec::new(),
+            separations: Vec::new(),
             guessed_moves: Vec::new(),
             new_labels: NewLabels::default(),
             types: Vec::new(),
@@ -227,9 +227,9 @@ impl<'a> RequestIndex<'a> {
             row_labels: LabelIndex::new(&row_labels),
             stack_ids,
         };
-        world.add_nodes();
-        world.add_types();
-        world
+        index.add_nodes();
+        index.add_types();
+        index
     }
 
     /// Creates a node for each declared resource, and matches it with a row: by label, by alias, and then as a
@@ -255,7 +255,7 @@ impl<'a> RequestIndex<'a> {
                 // A placeholder until `name_rows` runs.
                 let name = RowRef::New(node);
                 let abilities = self.types[kind].abilities();
-                let ignored = IgnoredChanges::of(&resource.metadata);
+                let ignored = IgnoredChanges::from_metadata(&resource.metadata);
                 self.nodes.push(Node {
                     stack,
                     resource,
@@ -291,7 +291,7 @@ impl<'a> RequestIndex<'a> {
 
     /// Finds the unclaimed row of a declared resource, preferring a live row to a tombstone.
     fn match_row(&self, stack: usize, matching: Matching, resource: &ResourceDesired) -> Option<usize> {
-        let candidates = self.row_labels.of(stack, resource.label.as_str());
+        let candidates = self.row_labels.find(stack, resource.label.as_str());
         let mut fitting = candidates.filter(|at| {
             self.row_nodes[*at].is_none() && matches(matching, &self.request.rows[*at], resource)
         });
@@ -305,7 +305,7 @@ impl<'a> RequestIndex<'a> {
     /// The sorted ids of all rows with a label in a stack, whatever their type or status.
     pub(crate) fn rows_labelled(&self, stack: &StackId, label: &Label) -> Vec<RowId> {
         let stack = self.stack_ids.get(stack).into_iter();
-        let rows = stack.flat_map(|stack| self.row_labels.of(*stack, label.as_str()));
+        let rows = stack.flat_map(|stack| self.row_labels.find(*stack, label.as_str()));
         let mut ids: Vec<RowId> = rows.map(|row| self.request.rows[row].id.clone()).collect();
         ids.sort_unstable();
         ids
@@ -323,7 +323,7 @@ impl<'a> RequestIndex<'a> {
 
     /// The rows that have a label in a stack before any move.
     pub(super) fn rows_named(&self, stack: usize, label: &str) -> impl Iterator<Item = usize> {
-        self.row_labels.of(stack, label)
+        self.row_labels.find(stack, label)
     }
 
     /// The row of a referent.
@@ -350,7 +350,7 @@ impl<'a> RequestIndex<'a> {
                 Matching::Label | Matching::TypeLabel => Matching::TypeLabel,
                 Matching::TypeLabelTarget => Matching::TypeLabelTarget,
             };
-            let mut rows = self.row_labels.of(stack, alias.as_str());
+            let mut rows = self.row_labels.find(stack, alias.as_str());
             let found = rows.find(|at| {
                 let row = &self.request.rows[*at];
                 self.row_nodes[*at].is_none() && row.is_live() && matches(matching, row, resource)
@@ -418,7 +418,7 @@ impl<'a> RequestIndex<'a> {
         let mut missed = BTreeSet::new();
         for node in unknown {
             let name = &node.resource.type_name;
-            let why = UnknownType::of(name, &names);
+            let why = UnknownType::new(name, &names);
             // A missing plugin is reported once, not for each of its types.
             if let UnknownType::NoPlugin(namespace) = &why
                 && !missed.insert((*namespace).to_owned())
@@ -461,7 +461,7 @@ impl<'a> RequestIndex<'a> {
 
     /// The row of a resource as it will be after its import.
     fn import_of(&self, resource: &ResourceDesired) -> Option<&'a Row> {
-        match self.request.imports.get(&ImportKey::of(resource)?)? {
+        match self.request.imports.get(&ImportKey::from_resource(resource)?)? {
             Import::Free(row) | Import::AsItIs(row) => Some(row),
             Import::Adopted | Import::Gone(_) | Import::Refused(_) => None,
         }
@@ -509,7 +509,7 @@ impl<'a> RequestIndex<'a> {
     /// Whether a project's target is reaped and not declared again. No calls are made to such a target.
     pub(crate) fn is_reaped_target(&self, target: &TargetName) -> bool {
         let Some(targets) = self.stack_index.get(&self.targets) else { return false };
-        let mut rows = self.row_labels.of(*targets, target.as_str());
+        let mut rows = self.row_labels.find(*targets, target.as_str());
         rows.any(|at| self.row_nodes[at].is_none() && self.request.rows[at].is_reaped())
     }
 
@@ -532,7 +532,7 @@ impl<'a> RequestIndex<'a> {
         let RefTarget::Resource { stack: other, type_name, label } = target else { return None };
         let stack = other.as_ref().map_or(Some(stack), |key| self.stack_index.get(key).copied())?;
         let fits = |row: &Row| type_name.as_ref().is_none_or(|wanted| *wanted == row.type_name);
-        let mut rows = self.row_labels.of(stack, label.as_str());
+        let mut rows = self.row_labels.find(stack, label.as_str());
         rows.find(|at| self.request.rows[*at].is_live() && fits(&self.request.rows[*at]))
     }
 
@@ -553,7 +553,7 @@ impl<'a> RequestIndex<'a> {
     /// [`find_label`](Self::find_label) with borrowed names.
     fn find_name(&self, stack: usize, label: &str, type_name: Option<&str>) -> Referent {
         let fits = |name: &TypeName| type_name.is_none_or(|wanted| wanted == name.as_str());
-        let mut nodes = self.labels.of(stack, label);
+        let mut nodes = self.labels.find(stack, label);
         let mut nodes = nodes.by_ref().filter(|at| fits(&self.nodes[*at].resource.type_name));
         match (nodes.next(), nodes.next()) {
             (Some(only), None) => return Referent::Node(narrow(only)),
@@ -563,7 +563,7 @@ impl<'a> RequestIndex<'a> {
         if self.removes(stack) {
             return Referent::Nothing;
         }
-        let mut rows = self.row_labels.of(stack, label).filter(|at| {
+        let mut rows = self.row_labels.find(stack, label).filter(|at| {
             let row = &self.request.rows[*at];
             row.current.is_some() && fits(&row.type_name) && !self.request.going.contains(&row.id)
         });
@@ -621,7 +621,7 @@ pub(crate) fn is_tombstone(row: &Row) -> bool {
 }
 
 /// The stack that a row is in before the plan runs.
-pub(crate) fn stack_key<'a>(world: &RequestIndex<'a>, row: &Row) -> Option<&'a StackKey> {
-    let declared = world.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
-    declared.chain(world.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
+pub(crate) fn stack_key<'a>(index: &RequestIndex<'a>, row: &Row) -> Option<&'a StackKey> {
+    let declared = index.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
+    declared.chain(index.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
 }

@@ -5,13 +5,13 @@
 
 mod computed;
 mod dangling;
+mod dummy_value;
 mod foreseen;
 mod from_state;
 mod group_outputs;
 mod marked;
 mod partial_texts;
 mod repeated;
-mod stand_in;
 mod staying;
 mod watched;
 
@@ -78,7 +78,7 @@ pub(crate) enum RefValue {
 
 /// Resolves the declaration of one resource.
 pub(crate) struct Resolver<'r, 'a> {
-    pub(crate) world: &'r RequestIndex<'a>,
+    pub(crate) index: &'r RequestIndex<'a>,
     pub(crate) planned_outcomes: &'r [Option<PlannedOutcome>],
     /// The steps that those outcomes name.
     pub(crate) steps: &'r [Step],
@@ -110,9 +110,9 @@ impl<'r, 'a> Resolver<'r, 'a> {
         secret_source: SecretSource,
         found: &'r mut Diagnostics,
     ) -> Self {
-        let world = draft.world;
+        let index = draft.index;
         Self {
-            world,
+            index,
             planned_outcomes: &draft.planned_outcomes,
             steps: &draft.steps,
             foreseen,
@@ -121,8 +121,8 @@ impl<'r, 'a> Resolver<'r, 'a> {
             sources: None,
             stack: case.node.stack,
             resource: case.resource(),
-            secrecy: world.secrecy(case, previous),
-            has_private: world.kind(case.node.kind).has_private,
+            secrecy: index.secrecy(case, previous),
+            has_private: index.kind(case.node.kind).has_private,
             previous,
             secret_source,
             found,
@@ -181,7 +181,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// The digest leaf for a secret. Its plaintext is noted if a question to the provider needs it.
     fn secret_leaf(&self, value: &Json) -> PlannedLeaf {
-        let digest = digest_of(self.world.request.key, value);
+        let digest = digest_of(self.index.request.key, value);
         self.note_source(digest, || Some(vec![Piece::Value(Secret::new(value.clone()))]));
         PlannedLeaf::Secret(digest)
     }
@@ -223,7 +223,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
             ExprLeaf::KeepPrevious => {
                 let previous = self.previous_at(path)?;
                 if self.secret_source.is_lost(&previous) {
-                    self.found.push(unavailable(self.world, self.resource, path));
+                    self.found.push(unavailable(self.index, self.resource, path));
                 }
                 Some(kept(&previous))
             }
@@ -282,13 +282,13 @@ impl<'r, 'a> Resolver<'r, 'a> {
              levels",
             self.resource.label
         );
-        let place = self.world.request.desired.source_map.place(&full);
+        let place = self.index.request.desired.source_map.place(&full);
         Diagnostic::error(ErrorCode::InputTooLarge, full, message).at(place)
     }
 
     /// The planned value of a string with references or secrets in it.
     fn template(&mut self, parts: &'a [Part], path: &Path) -> Planned {
-        let key = self.world.request.key;
+        let key = self.index.request.key;
         let mut text = String::new();
         let mut pieces = Vec::new();
         let mut secret = false;
@@ -345,10 +345,10 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// Resolves a reference as far as is possible at plan time.
     fn known(&self, reference: &Ref) -> RefValue {
-        if self.values == ReferenceValues::StandIn {
-            return self.known_or_stand_in(reference);
+        if self.values == ReferenceValues::DummyValue {
+            return self.known_or_dummy_value(reference);
         }
-        let referent = self.world.find(self.stack, &reference.to);
+        let referent = self.index.find(self.stack, &reference.to);
         // Find the referenced object, the plan's effect on its id, and whether the referenced value stays. The
         // provider's own prediction takes precedence.
         let (there, identity, settled) = match referent {
@@ -381,12 +381,12 @@ impl<'r, 'a> Resolver<'r, 'a> {
                     if !settled && let Some(object) = self.object_that_keeps(node, reference) {
                         (Some((object, &object.echo)), planned_outcome.identity, true)
                     } else {
-                        (self.world.object_of(node), planned_outcome.identity, settled)
+                        (self.index.object_of(node), planned_outcome.identity, settled)
                     }
                 }
                 None => return RefValue::Unknown,
             },
-            Referent::Row(row) => (self.world.row_object(row), NativeIdEffect::Stays, true),
+            Referent::Row(row) => (self.index.row_object(row), NativeIdEffect::Stays, true),
             Referent::Nothing | Referent::Several => return RefValue::Unknown,
         };
         // Take the value from the object as it is, provided that it stays.
@@ -430,7 +430,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
             return RefValue::Unknown;
         }
         let digest =
-            property(reference).and_then(|path| secret_digest_at(answered, &path, self.world.request.key));
+            property(reference).and_then(|path| secret_digest_at(answered, &path, self.index.request.key));
         digest.map_or(RefValue::Unknown, |digest| RefValue::Secret(self.part(digest, reference)))
     }
 
@@ -440,7 +440,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
         let RefPath::Property(path) = &reference.path else { return None };
         let given = subtree(&object.sent, path.segments()).filter(|given| !is_hidden(given))?;
         let given = given.comparable();
-        (digest_of(self.world.request.key, &given) == shown).then_some(given)
+        (digest_of(self.index.request.key, &given) == shown).then_some(given)
     }
 
     /// Whether the referenced value stays as long as the native id does: it is create-only, the id or a name.
@@ -452,7 +452,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// The path of the referenced property, if changing it renames the object.
     fn name_path(&self, node: u32, asked: &RefPath) -> Option<Path> {
-        let kind = self.world.kind(self.world.node(node).kind);
+        let kind = self.index.kind(self.index.node(node).kind);
         let is_asked = |path: &&Path| match asked {
             RefPath::Property(asked) => asked == *path,
             RefPath::Output(name) => matches!(path.segments(), [Segment::Key(key)] if key == name),
@@ -463,12 +463,12 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// The declared name of an object that is renamed, if the reference asks for that and it is a literal.
     fn new_name(&self, node: u32, asked: &RefPath) -> Option<Json> {
-        self.world.node(node).resource.properties.at(&self.name_path(node, asked)?)?.into_plain()
+        self.index.node(node).resource.properties.at(&self.name_path(node, asked)?)?.into_plain()
     }
 
     /// Whether the referenced value equals the object's native id.
     fn identifies(&self, node: u32, asked: &RefPath) -> bool {
-        let Some((object, answered)) = self.world.object_of(node) else { return false };
+        let Some((object, answered)) = self.index.object_of(node) else { return false };
         let value = match asked {
             RefPath::Property(path) => descend(View::of(answered), path.segments()),
             RefPath::Output(name) => View::of(answered).member(name),
@@ -487,8 +487,8 @@ impl<'r, 'a> Resolver<'r, 'a> {
             RefPath::Output(name) => name,
             RefPath::NativeId => return false,
         };
-        let kind = self.world.node(node).kind;
-        self.world.kind(kind).schema().is_some_and(|schema| hint(schema, name).create_only)
+        let kind = self.index.node(node).kind;
+        self.index.kind(kind).schema().is_some_and(|schema| hint(schema, name).create_only)
     }
 
     /// Resolves a property that the response lacks: a write-only one to its sent value, and a secret that
@@ -511,22 +511,24 @@ impl<'r, 'a> Resolver<'r, 'a> {
                 _ => return self.with_secret_part(reference, answered),
             }
         }
-        let request = self.world.request;
-        let row = self.world.row_of(self.world.find(self.stack, &reference.to));
-        let mark = row.and_then(|row| row.secret_mark(request.key, &path));
-        RefValue::Secret(self.part(mark.unwrap_or_else(|| object.secret_mark(request.key, &path)), reference))
+        let request = self.index.request;
+        let row = self.index.row_of(self.index.find(self.stack, &reference.to));
+        let mark = row.and_then(|row| row.secret_fingerprint(request.key, &path));
+        RefValue::Secret(
+            self.part(mark.unwrap_or_else(|| object.secret_fingerprint(request.key, &path)), reference),
+        )
     }
 
     /// The digest for the part of a secret that a reference selects.
     fn part(&self, whole: Digest, reference: &Ref) -> Digest {
         let part = reference.json.as_ref();
-        part.map_or(whole, |part| digest_of_part(self.world.request.key, whole, part))
+        part.map_or(whole, |part| digest_of_part(self.index.request.key, whole, part))
     }
 
     /// Resolves a reference to its previously sent value, if its resource is unchanged and the state lacks
     /// the property.
     fn as_sent(&self, reference: &Ref, path: &Path) -> RefValue {
-        let settled = match self.world.find(self.stack, &reference.to) {
+        let settled = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => self.outcome(node).is_some_and(|planned_outcome| planned_outcome.settled),
             Referent::Row(_) => true,
             Referent::Nothing | Referent::Several => false,
@@ -588,13 +590,13 @@ impl RefValue {
 }
 
 /// The error for a kept value that must be sent but whose plaintext is unavailable.
-pub(crate) fn unavailable(world: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
+pub(crate) fn unavailable(index: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let message = format!(
         "`{}.{path}` keeps its previous value, but its plaintext is no longer available",
         resource.label
     );
-    let place = world.request.desired.source_map.place(&full);
+    let place = index.request.desired.source_map.place(&full);
     Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, message)
         .at(place)
         .hint("supply the value again")

@@ -58,7 +58,7 @@ pub fn add_edit<'p>(
         beside,
     });
     if let Some(rules) = catalog.get(&step.type_name) {
-        plan.types.insert(step.type_name.clone(), PinnedType::of(&*rules));
+        plan.types.insert(step.type_name.clone(), PinnedType::from_rules(&*rules));
     }
     let at = plan.steps.len();
     plan.steps.push(step);

@@ -37,7 +37,7 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
     step.metadata.clone_from(row.declared_metadata());
     step.position = row.position;
-    step.cause = Cause::of(format!("`{label}` moves from `{}/{}`", from.name, row.label), None);
+    step.cause = Cause::new(format!("`{label}` moves from `{}/{}`", from.name, row.label), None);
 
     let base = |stack: &StackId, row, beside| BaseRow {
         step: step.id,
@@ -63,7 +63,8 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     }));
     stacks.sort_by(|left, right| left.id.cmp(&right.id));
     stacks.dedup_by(|left, right| left.id == right.id);
-    let pinned = catalog.get(&row.type_name).map(|rules| (row.type_name.clone(), PinnedType::of(&*rules)));
+    let pinned =
+        catalog.get(&row.type_name).map(|rules| (row.type_name.clone(), PinnedType::from_rules(&*rules)));
     Plan {
         format: PLAN_FORMAT,
         kind: OperationKind::Update,

@@ -36,50 +36,50 @@ pub(crate) struct UndeclaredPolicies {
 }
 
 impl UndeclaredPolicies {
-    pub(crate) fn new(world: &RequestIndex<'_>) -> Self {
+    pub(crate) fn new(index: &RequestIndex<'_>) -> Self {
         let mut policies = FxHashMap::default();
         let mut raise = |row: usize, policy: DeletionPolicy| {
-            if policy != DeletionPolicy::Delete && world.row_nodes[row].is_none() && world.is_removed(row) {
+            if policy != DeletionPolicy::Delete && index.row_nodes[row].is_none() && index.is_removed(row) {
                 let known: &mut DeletionPolicy = policies.entry(row).or_default();
                 *known = stricter(*known, policy);
             }
         };
         // A stack's new safeguard applies to each row that the plan removes from it.
-        for (row, stack) in world.row_stacks.iter().enumerate() {
+        for (row, stack) in index.row_stacks.iter().enumerate() {
             if let Some(stack) = stack {
-                raise(row, world.stack(*stack).gained.policy);
+                raise(row, index.stack(*stack).gained.policy);
             }
         }
-        for parting in world.guessed_partings() {
-            let node = &world.nodes[parting.node];
-            let taken = node.row.and_then(|row| world.request.rows[row].current.as_ref());
+        for separation in index.guessed_separations() {
+            let node = &index.nodes[separation.node];
+            let taken = node.row.and_then(|row| index.request.rows[row].current.as_ref());
             // The declaration has left the row with its label. Its policy applies to that row too, unless the object
             // that it takes instead has this policy already.
             if taken.is_none_or(|object| object.deletion_policy != node.resource.deletion_policy) {
-                raise(parting.row, node.resource.deletion_policy);
+                raise(separation.row, node.resource.deletion_policy);
             }
         }
         // A resource without an object passes its policy to the removed rows with its label.
-        for node in &world.nodes {
-            if !node.row.is_some_and(|row| world.request.rows[row].is_live()) {
-                for row in world.rows_named(node.stack, node.resource.label.as_str()) {
+        for node in &index.nodes {
+            if !node.row.is_some_and(|row| index.request.rows[row].is_live()) {
+                for row in index.rows_named(node.stack, node.resource.label.as_str()) {
                     raise(row, node.resource.deletion_policy);
                 }
             }
         }
         let mut all = Self { gained: policies, users: FxHashMap::default() };
-        all.retain_used(world);
+        all.retain_used(index);
         all
     }
 
     /// Retains the removed rows that a retained one uses, directly or not.
-    fn retain_used(&mut self, world: &RequestIndex<'_>) {
-        let rows = world.request.rows;
+    fn retain_used(&mut self, index: &RequestIndex<'_>) {
+        let rows = index.request.rows;
         let is_leaving = |row: usize| {
-            world.row_nodes[row].is_none()
-                && world.is_removed(row)
-                && !matches!(world.seen[row], ReadResult::Gone)
-                && !world.request.released.contains(&rows[row].id)
+            index.row_nodes[row].is_none()
+                && index.is_removed(row)
+                && !matches!(index.seen[row], ReadResult::Gone)
+                && !index.request.released.contains(&rows[row].id)
                 && !rows[row].is_target()
         };
         let policy =
@@ -87,11 +87,11 @@ impl UndeclaredPolicies {
         let is_retained = |row: &usize| {
             policy(self, *row) == Some(DeletionPolicy::Retain)
                 && is_leaving(*row)
-                && !world.abilities(&rows[*row].type_name).data_source
+                && !index.abilities(&rows[*row].type_name).data_source
         };
         let mut open: Vec<usize> = (0..rows.len()).filter(is_retained).collect();
         while let Some(user) = open.pop() {
-            for used in used_by(world, user) {
+            for used in used_by(index, user) {
                 if is_leaving(used) && policy(self, used) == Some(DeletionPolicy::Delete) {
                     self.gained.insert(used, DeletionPolicy::Retain);
                     self.users.insert(used, user);
@@ -120,14 +120,14 @@ impl UndeclaredPolicies {
 }
 
 /// The rows whose values a row has taken. A forma's `dependsOn` only orders steps, and the row that it attaches to may go first.
-fn used_by(world: &RequestIndex<'_>, user: usize) -> Vec<usize> {
-    let row = &world.request.rows[user];
+fn used_by(index: &RequestIndex<'_>, user: usize) -> Vec<usize> {
+    let row = &index.request.rows[user];
     let has_dependencies = !row.declared_metadata().lifecycle().depends_on.is_empty();
     let is_used = |id: &&RowId| {
         !has_dependencies || row.referents.values().any(|referent| referent == *id) || row.takes_secret_of(id)
     };
-    let attached = reached_through(world, user);
-    let used = row.references.iter().filter(is_used).filter_map(|id| world.row_index.get(id));
+    let attached = reached_through(index, user);
+    let used = row.references.iter().filter(is_used).filter_map(|id| index.row_index.get(id));
     used.copied().filter(|used| !attached.contains(used)).collect()
 }
 

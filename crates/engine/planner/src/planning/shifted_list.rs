@@ -2,7 +2,7 @@
 //!
 //! Such labels say nothing about an object, so they suggest no other reading than the names do.
 
-use super::ambiguity::Parting;
+use super::ambiguity::Separation;
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;
 use crate::object_name::unique_paths;
@@ -25,7 +25,7 @@ struct List {
 impl List {
     /// Whether the labels count up without gaps both before and after the edit, and the edit only adds or only
     /// removes objects.
-    fn is_shifted(&self, world: &RequestIndex<'_>) -> bool {
+    fn is_shifted(&self, index: &RequestIndex<'_>) -> bool {
         let counts_from = |first: usize| {
             [&self.rows, &self.nodes]
                 .iter()
@@ -33,7 +33,7 @@ impl List {
         };
         let is_long = self.rows.len().max(self.nodes.len()) >= MIN_ITEMS_FROM_ONE;
         let before: Vec<Option<usize>> = self.rows.iter().map(|(_, row)| Some(*row)).collect();
-        let after: Vec<Option<usize>> = self.nodes.iter().map(|(_, node)| world.nodes[*node].row).collect();
+        let after: Vec<Option<usize>> = self.nodes.iter().map(|(_, node)| index.nodes[*node].row).collect();
         (counts_from(0) || is_long && counts_from(1))
             && (is_subsequence(&before, &after) || is_subsequence(&after, &before))
     }
@@ -41,22 +41,22 @@ impl List {
 
 /// The shifted lists of a request.
 pub(super) struct ShiftedLists<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     /// The declarations that are their items.
     nodes: FxHashSet<usize>,
 }
 
 impl<'w, 'a> ShiftedLists<'w, 'a> {
-    pub(super) fn find(world: &'w RequestIndex<'a>) -> Self {
+    pub(super) fn find(index: &'w RequestIndex<'a>) -> Self {
         let mut lists: FxHashMap<ListKey<'_>, List> = FxHashMap::default();
-        for (at, node) in world.nodes.iter().enumerate() {
+        for (at, node) in index.nodes.iter().enumerate() {
             for (before, position, after) in numbers(node.resource.label.as_str()) {
                 let key = (node.stack, &node.resource.type_name, before, after);
                 lists.entry(key).or_default().nodes.push((position, at));
             }
         }
-        for (at, row) in world.request.rows.iter().enumerate().filter(|(_, row)| row.is_live()) {
-            let Some(stack) = world.stack_with_id(&row.stack) else { continue };
+        for (at, row) in index.request.rows.iter().enumerate().filter(|(_, row)| row.is_live()) {
+            let Some(stack) = index.stack_with_id(&row.stack) else { continue };
             for (before, position, after) in numbers(row.label.as_str()) {
                 lists.entry((stack, &row.type_name, before, after)).or_default().rows.push((position, at));
             }
@@ -65,34 +65,34 @@ impl<'w, 'a> ShiftedLists<'w, 'a> {
         for mut list in lists.into_values() {
             list.rows.sort_unstable();
             list.nodes.sort_unstable();
-            if list.is_shifted(world) {
+            if list.is_shifted(index) {
                 shifted.extend(list.nodes.iter().map(|(_, node)| *node));
             }
         }
-        Self { world, nodes: shifted }
+        Self { index, nodes: shifted }
     }
 
     /// Whether a declaration has left the row with its label only because its list has shifted.
-    pub(super) fn explain(&self, parting: Parting) -> bool {
-        self.nodes.contains(&parting.node) && !self.resembles_only_own_row(parting)
+    pub(super) fn explain(&self, separation: Separation) -> bool {
+        self.nodes.contains(&separation.node) && !self.resembles_only_own_row(separation)
     }
 
     /// Whether a declaration's other properties stayed with its label. In a list they move along with the name.
-    fn resembles_only_own_row(&self, parting: Parting) -> bool {
-        let taken = self.world.nodes[parting.node].row;
-        self.resembles(parting.node, parting.row)
-            && taken.is_some_and(|row| !self.resembles(parting.node, row))
+    fn resembles_only_own_row(&self, separation: Separation) -> bool {
+        let taken = self.index.nodes[separation.node].row;
+        self.resembles(separation.node, separation.row)
+            && taken.is_some_and(|row| !self.resembles(separation.node, row))
     }
 
     /// Whether a row's object has the known values of a declaration, apart from its name.
     fn resembles(&self, node: usize, row: usize) -> bool {
-        let rules = self.world.kind(self.world.nodes[node].kind).rules.as_deref();
+        let rules = self.index.kind(self.index.nodes[node].kind).rules.as_deref();
         let Some(rules) = rules else { return true };
-        let Some(object) = &self.world.request.rows[row].current else { return true };
-        let name = self.world.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
+        let Some(object) = &self.index.request.rows[row].current else { return true };
+        let name = self.index.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
         let paths = rules.schema().properties.keys().map(|key| Path::of([key]));
         paths.filter(|path| name.iter().all(|part| !path.contains(part))).all(|path| {
-            let MatchValue::Known(declared) = self.world.declared(node, &path) else { return true };
+            let MatchValue::Known(declared) = self.index.declared(node, &path) else { return true };
             same(&declared, &object.sent.at(&path).map_or(Json::Null, |sent| sent.comparable()))
         })
     }

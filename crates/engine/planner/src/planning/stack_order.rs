@@ -10,7 +10,7 @@ use super::early_deletes::{awaited, renumbered};
 use super::tiers::Wait;
 use crate::graph::{Acyclic, narrow, topological_order};
 use formwork_core_model::{
-    Action, Barrier, Handover, OperationKind, Plan, StackId, StackOrder, Step, StepId, is_target_stack,
+    Action, Barrier, OperationKind, Plan, PlanAttachments, StackId, StackOrder, Step, StepId, is_target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ enum Point {
 const POINTS: usize = 4;
 
 /// Gives a plan the order of its stacks, and sorts its steps by it. A destroy in which no step has to wait stays as it is.
-pub fn order_stacks(plan: &mut Plan, handover: &mut Handover, upstreams: &Upstreams) {
+pub fn order_stacks(plan: &mut Plan, attachments: &mut PlanAttachments, upstreams: &Upstreams) {
     let stacks = upstreams.keys().enumerate().map(|(at, stack)| (stack, at)).collect();
     let nodes = Nodes { plan, upstreams, stacks };
     let barriers = nodes.barriers();
@@ -60,7 +60,7 @@ pub fn order_stacks(plan: &mut Plan, handover: &mut Handover, upstreams: &Upstre
         ids[*step] = StepId(narrow(place));
     }
     plan.order = Some(StackOrder { barriers: barriers_of(&graph, &barriers, &ids), written });
-    handover.renumber(&ids);
+    attachments.renumber(&ids);
     plan.steps = renumbered(std::mem::take(&mut plan.steps), &sorted, &mut plan.bases);
 }
 
@@ -68,13 +68,13 @@ pub fn order_stacks(plan: &mut Plan, handover: &mut Handover, upstreams: &Upstre
 fn barriers_of(graph: &Acyclic, nodes: &std::ops::Range<usize>, ids: &[StepId]) -> Vec<Barrier> {
     let mut barriers = vec![Barrier::default(); nodes.len()];
     for (step, id) in ids.iter().enumerate() {
-        for barrier in graph.of(step).iter().filter(|node| nodes.contains(*node)) {
+        for barrier in graph.successors(step).iter().filter(|node| nodes.contains(*node)) {
             barriers[barrier - nodes.start].holds.push(*id);
         }
     }
     for (barrier, node) in barriers.iter_mut().zip(nodes.clone()) {
         barrier.holds.sort_unstable();
-        for on in graph.of(node) {
+        for on in graph.successors(node) {
             match ids.get(*on) {
                 Some(step) => barrier.after_steps.push(*step),
                 None => barrier.after_barriers.push(on - nodes.start),

@@ -11,12 +11,12 @@ use formwork_core_model::{
 use indexmap::IndexMap;
 
 /// The stacks in id order, with their outputs and metadata.
-pub(super) fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
-    let mut stacks: Vec<PlannedStack> = Vec::with_capacity(world.request.desired.stacks.len());
-    for (at, stack) in world.request.desired.stacks.iter().enumerate() {
+pub(super) fn planned_stacks(index: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
+    let mut stacks: Vec<PlannedStack> = Vec::with_capacity(index.request.desired.stacks.len());
+    for (at, stack) in index.request.desired.stacks.iter().enumerate() {
         let mut bind = |expr: &Expr| -> Inputs {
             let mut binder = Binder {
-                world,
+                index,
                 stack: at,
                 slots,
                 previous: None,
@@ -36,18 +36,18 @@ pub(super) fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec
             metadata: stack.metadata.as_ref().map(&mut bind),
         });
     }
-    stacks.extend(source_stacks(world));
+    stacks.extend(source_stacks(index));
     stacks.sort_by(|left, right| left.id.cmp(&right.id));
     stacks
 }
 
 /// The undeclared stacks that rows move out of. The operation must lock them too.
-fn source_stacks(world: &RequestIndex<'_>) -> Vec<PlannedStack> {
-    let mut moved: Vec<usize> = world.moved.iter().copied().collect();
+fn source_stacks(index: &RequestIndex<'_>) -> Vec<PlannedStack> {
+    let mut moved: Vec<usize> = index.moved.iter().copied().collect();
     moved.sort_unstable();
-    let sources = world.request.known.iter().filter_map(|(key, id)| {
-        let row = moved.iter().find(|at| world.request.rows[**at].stack == *id)?;
-        let destination = world.stack(world.row_stacks[*row]?);
+    let sources = index.request.known.iter().filter_map(|(key, id)| {
+        let row = moved.iter().find(|at| index.request.rows[**at].stack == *id)?;
+        let destination = index.stack(index.row_stacks[*row]?);
         Some(PlannedStack {
             id: id.clone(),
             key: key.clone(),
@@ -61,16 +61,16 @@ fn source_stacks(world: &RequestIndex<'_>) -> Vec<PlannedStack> {
 }
 
 /// Reports unknown, ambiguous and secret references in outputs and metadata.
-pub(super) fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
-    let source = &world.request.desired.source_map;
-    for (at, stack) in world.request.desired.stacks.iter().enumerate() {
+pub(super) fn report_outputs(index: &RequestIndex<'_>, found: &mut Diagnostics) {
+    let source = &index.request.desired.source_map;
+    for (at, stack) in index.request.desired.stacks.iter().enumerate() {
         let outputs = stack.outputs.iter().map(|(name, expr)| (Path::of(["outputs", name]), expr));
         let metadata = stack.metadata.iter().map(|expr| (Path::of(["metadata"]), expr));
         for (path, expr) in outputs.chain(metadata) {
             for_each_ref(expr, &mut |reference| {
                 let to = target_text(&reference.to);
-                match world.find(at, &reference.to) {
-                    Referent::Node(_) | Referent::Row(_) if is_withheld(world, at, reference) => {
+                match index.find(at, &reference.to) {
+                    Referent::Node(_) | Referent::Row(_) if is_withheld(index, at, reference) => {
                         let message = format!(
                             "`{path}` refers to `{reference}`, which is secret, so it will be left out"
                         );
@@ -85,11 +85,11 @@ pub(super) fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) 
                     Referent::Node(_) | Referent::Row(_) => {}
                     Referent::Several => found.push(several(&to, &path).at(source.place(&path))),
                     Referent::Nothing => {
-                        let nodes = world.nodes.iter().filter(|node| node.stack == at);
+                        let nodes = index.nodes.iter().filter(|node| node.stack == at);
                         let labels = nodes.map(|node| node.resource.label.as_str());
                         let detail = missing_in_stack(&reference.to);
                         let error = Diagnostic { detail, ..unknown_reference(&to, labels, &path, source) };
-                        found.push(explain_undeclared(error, &to, world.request.desired, at));
+                        found.push(explain_undeclared(error, &to, index.request.desired, at));
                     }
                 }
             });
@@ -98,8 +98,8 @@ pub(super) fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) 
 }
 
 /// Whether a reference in an output or in metadata will have no value because it is secret. An opaque one is masked instead.
-fn is_withheld(world: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
+fn is_withheld(index: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
     reference.visibility == Visibility::Clear
-        && (is_never_reported(world, stack, reference)
-            || world.leads_to_secret(stack, std::slice::from_ref(reference)))
+        && (is_never_reported(index, stack, reference)
+            || index.leads_to_secret(stack, std::slice::from_ref(reference)))
 }

@@ -30,9 +30,9 @@ struct RowSteps {
 type Turns = BTreeMap<u8, Vec<RowSteps>>;
 
 /// Adds the waits between tiers, and sorts the steps again.
-pub(crate) fn order_by_tiers(world: &RequestIndex<'_>, steps: Vec<Step>, bases: &mut [BaseRow]) -> Vec<Step> {
+pub(crate) fn order_by_tiers(index: &RequestIndex<'_>, steps: Vec<Step>, bases: &mut [BaseRow]) -> Vec<Step> {
     let tiers: Vec<(usize, Tier)> =
-        steps.iter().enumerate().filter_map(|(at, step)| Some((at, tier_of(world, step)?))).collect();
+        steps.iter().enumerate().filter_map(|(at, step)| Some((at, tier_of(index, step)?))).collect();
     if tiers.len() < 2 {
         return steps;
     }
@@ -58,7 +58,7 @@ pub(super) fn with_waits(mut steps: Vec<Step>, waits: &[Wait], bases: &mut [Base
     graph.extend(waits);
     let ids: Vec<_> = steps.iter().map(|step| step.id).collect();
     for (at, step) in steps.iter_mut().enumerate() {
-        step.after_steps.extend(graph.of(at)[known[at]..].iter().map(|on| ids[*on]));
+        step.after_steps.extend(graph.successors(at)[known[at]..].iter().map(|on| ids[*on]));
         step.after_steps.sort_unstable();
         step.after_steps.dedup();
     }
@@ -66,8 +66,8 @@ pub(super) fn with_waits(mut steps: Vec<Step>, waits: &[Wait], bases: &mut [Base
 }
 
 /// The tier of the object that a step writes or removes.
-fn tier_of(world: &RequestIndex<'_>, step: &Step) -> Option<Tier> {
-    let rules = || world.kind(world.kind_of(&step.type_name)?).rules.as_deref();
+fn tier_of(index: &RequestIndex<'_>, step: &Step) -> Option<Tier> {
+    let rules = || index.kind(index.kind_of(&step.type_name)?).rules.as_deref();
     match step.action {
         Action::Create | Action::Update | Action::Replace => {
             rules()?.tier(&|path| text_at(step.after.as_ref()?, path))

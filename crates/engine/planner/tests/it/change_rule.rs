@@ -135,9 +135,9 @@ fn reality() -> Vec<Row> {
             .echo(json!({}))
             .seen(a()),
         row("a type that cannot be read has no drift", a(), a(), "no-op")
-            .of("blind")
+            .with_type("blind")
             .seen(json!({"name": "z"})),
-        row("but changes", json!({"name": "b"}), a(), "update name").of("blind"),
+        row("but changes", json!({"name": "b"}), a(), "update name").with_type("blind"),
         row("a set in another order is no drift", json!({"tags": [1, 2]}), json!({"tags": [1, 2]}), "no-op")
             .seen(json!({"tags": [2, 1]})),
         row(
@@ -169,9 +169,9 @@ fn secrets() -> Vec<Row> {
             .seen(json!({"value": {"url": "v"}})),
         row("a changed secret is not already there", nested("new"), nested("old"), "update value")
             .seen(json!({"value": {"url": "u"}})),
-        row("always sent", old(), old(), "update token").of("custom"),
+        row("always sent", old(), old(), "update token").with_type("custom"),
         row("but not where the provider's copy is kept", json!({"token": {"$kept": "old"}}), old(), "no-op")
-            .of("custom"),
+            .with_type("custom"),
         row(
             "a secret where data was",
             json!({"name": {"$digest": "a"}}),
@@ -231,7 +231,7 @@ fn unknowns() -> Vec<Row> {
         ),
         row("create-only", json!({"fixed": on("x")}), json!({"fixed": 1}), "wait fixed! for x, may replace"),
         row("create-only, refused", json!({"fixed": on("x")}), json!({"fixed": 1}), "wait fixed! for x")
-            .of("stiff"),
+            .with_type("stiff"),
         row("unknown and drifted", json!({"name": on("x")}), json!({"name": "a"}), "update name~")
             .seen(json!({"name": "z"})),
     ]
@@ -245,7 +245,7 @@ fn certainty() -> Vec<Row> {
         row("create-only changed, but already there", json!({"fixed": 2}), json!({"fixed": 1}), "record")
             .seen(json!({"fixed": 2})),
         row("create-only changed, refused", json!({"fixed": 2}), json!({"fixed": 1}), "update fixed!")
-            .of("stiff"),
+            .with_type("stiff"),
         row(
             "create-only changed beside others",
             json!({"name": "b", "fixed": 2}),
@@ -266,7 +266,7 @@ fn certainty() -> Vec<Row> {
         .sure(Certainty::Uncertain),
         row("uncertain, unseen, nothing declared", json!({}), a(), "update").sure(Certainty::Uncertain),
         row("uncertain, cannot be read", a(), a(), "update name~")
-            .of("blind")
+            .with_type("blind")
             .sure(Certainty::Uncertain)
             .seen(a()),
         row("uncertain, changed", json!({"name": "b"}), a(), "update name").sure(Certainty::Uncertain),

@@ -11,7 +11,7 @@ use serde_json::json;
 
 /// A row whose type has nested hints and whose declaration owns all of it.
 fn deep(title: &'static str, desired: Json, sent: Json, verdict: &'static str) -> Row {
-    row(title, desired, sent, verdict).of("deep").owned(Ownership::Full)
+    row(title, desired, sent, verdict).with_type("deep").owned(Ownership::Full)
 }
 
 /// The same within an object, an element of a bag, an entity and a member of a mapping.
@@ -273,7 +273,7 @@ fn two_nulls_are_the_same_within_containers() {
 #[test]
 fn growing_collections_grow_as_their_hints_say() {
     let grown = |title, desired, sent, verdict| {
-        row(title, desired, sent, verdict).of("deep").owned(Ownership::Additive)
+        row(title, desired, sent, verdict).with_type("deep").owned(Ownership::Additive)
     };
     check_table(&[
         grown(

@@ -2,7 +2,7 @@
 
 use crate::common::notation::Written;
 use formwork_core_model::restore::{LastSteps, RestoreRole};
-use formwork_core_model::{Handover, Json, OperationKind, Plan, Secret, StackId, StepId};
+use formwork_core_model::{Json, OperationKind, Plan, PlanAttachments, Secret, StackId, StepId};
 use formwork_planner::{Upstreams, order_stacks};
 use serde_json::json;
 
@@ -35,7 +35,7 @@ fn chain(stacks: &[&str]) -> Upstreams {
 }
 
 fn ordered(mut plan: Plan, upstreams: &Upstreams) -> Plan {
-    order_stacks(&mut plan, &mut Handover::default(), upstreams);
+    order_stacks(&mut plan, &mut PlanAttachments::default(), upstreams);
     plan
 }
 
@@ -82,10 +82,10 @@ fn a_destroy_of_independent_stacks_keeps_its_hash() {
 
 #[test]
 fn the_facts_of_a_step_follow_it_to_its_new_place() {
-    let mut handover = Handover::default();
-    handover.private_bytes.insert(StepId(0), Secret::new(vec![7]));
-    order_stacks(&mut plan(&["app", "db"], &[]), &mut handover, &chain(&["db", "app"]));
-    assert_eq!(handover.private_bytes.keys().collect::<Vec<_>>(), [&StepId(1)]);
+    let mut attachments = PlanAttachments::default();
+    attachments.private_bytes.insert(StepId(0), Secret::new(vec![7]));
+    order_stacks(&mut plan(&["app", "db"], &[]), &mut attachments, &chain(&["db", "app"]));
+    assert_eq!(attachments.private_bytes.keys().collect::<Vec<_>>(), [&StepId(1)]);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_delete_that_an_upstream_delete_needs_does_not_wait_for_all_other_steps() {
         stack.id = name.into();
         plan.stacks.push(stack);
     }
-    let last = LastSteps::of(&plan);
+    let last = LastSteps::from_plan(&plan);
     let last = plan.steps.iter().filter(|step| last.contains(step));
     assert_eq!(last.map(|step| step.label.as_str()).collect::<Vec<_>>(), ["job-old"]);
 }

@@ -250,10 +250,10 @@ pub struct UnreadableRecord {
 impl UnreadableRecord {
     /// The error for an object with a missing or wrong member.
     pub fn at(object: &StoredObject, member: &str) -> Self {
-        Self::of(object, Some(member.to_owned()))
+        Self::new(object, Some(member.to_owned()))
     }
 
-    fn of(object: &StoredObject, member: Option<String>) -> Self {
+    fn new(object: &StoredObject, member: Option<String>) -> Self {
         Self { id: object.id.clone(), type_name: object.type_name.clone(), member, remedy: RESTORE_A_BACKUP }
     }
 }
@@ -267,7 +267,7 @@ impl From<UnreadableRecord> for StoreError {
 impl StoredObject {
     /// Decodes the document into a shape that is no [`Record`], because several types share it or it is only a part.
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, UnreadableRecord> {
-        decode(&self.doc).map_err(|member| UnreadableRecord::of(self, member))
+        decode(&self.doc).map_err(|member| UnreadableRecord::new(self, member))
     }
 
     /// Its names; none if they are damaged. The rest of the document is not decoded.

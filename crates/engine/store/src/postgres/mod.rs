@@ -10,7 +10,7 @@ mod session;
 use crate::StoreError;
 use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check};
 use connection::{PostgresConnection, Role};
-use formwork_libpq::{Settings, Surroundings};
+use formwork_libpq::{ClientDefaults, Settings};
 use formwork_store_core::backend::StoreResult;
 use std::error::Error;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ impl PostgresStore {
 }
 
 fn settings_of(url: &str) -> StoreResult<Arc<Settings>> {
-    let settings = Settings::resolve(url, &Surroundings::of_process());
+    let settings = Settings::resolve(url, &ClientDefaults::of_process());
     settings.map(Arc::new).map_err(|error| fault("reading the connection settings", error))
 }
 

@@ -24,7 +24,7 @@ pub struct Cursor {
 
 impl Cursor {
     /// The cursor of a webhook that asks for audit entries.
-    pub fn of(webhook: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
+    pub fn from_webhook(webhook: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
         Option::deserialize(&webhook.doc["system"][CURSOR])
             .map_err(|_| UnreadableRecord::at(webhook, "system.audit_cursor"))
     }

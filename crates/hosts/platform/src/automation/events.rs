@@ -132,7 +132,7 @@ pub(crate) fn listens(
     name: &str,
     start: &str,
 ) -> Result<Option<Listener>, DomainError> {
-    let document = Document::of(webhook)?;
+    let document = Document::from_object(webhook)?;
     let opened = document.open(key, &webhook.id);
     let properties = opened.properties.expose();
     let is_asked_for = names::asks_for(properties, name, start);

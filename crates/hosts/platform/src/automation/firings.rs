@@ -2,13 +2,13 @@
 
 use super::queue::Kind;
 use super::{names, queue};
-use crate::bag::Completeness;
 use crate::definition::PlatformCatalog;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::pause;
+use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::view::iso;
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
@@ -49,7 +49,7 @@ impl NewFiring<'_> {
         key: &InstanceKey,
         object: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
-        let trigger = Document::of(object)?.open_whole(key, &object.id)?;
+        let trigger = Document::from_object(object)?.open_whole(key, &object.id)?;
         let properties = trigger.properties.expose();
         if properties.get("active") == Some(&Json::Bool(false)) {
             let message = format!("Trigger '{}' is not active.", object.id);
@@ -91,7 +91,7 @@ pub(super) fn listens(key: &InstanceKey, trigger: &StoredObject, name: &str) -> 
     if trigger.doc["properties"]["type"] != "event" {
         return Ok(false);
     }
-    let document = Document::of(trigger)?;
+    let document = Document::from_object(trigger)?;
     if pause::is_paused(&document.system) {
         return Ok(false);
     }

@@ -482,7 +482,7 @@ impl TypeEntry {
         for (name, property) in &self.stored.properties {
             // Where a property may refer to several types, the type itself says to which it does.
             let [to] = &property.refers_to[..] else { continue };
-            if let Some(kind) = references::RefKind::of(to.as_str()) {
+            if let Some(kind) = references::RefKind::from_type(to.as_str()) {
                 references::at(properties, &[name], kind, &mut found);
             }
         }
@@ -524,10 +524,10 @@ impl TypeRules for TypeEntry {
     /// Runs all static checks of a declared object, and adds their diagnostics under the object's path.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut findings = Findings::default();
-        self.kind.check_declared(Node::of(properties), &mut findings);
-        self.kind.check(Node::of(properties), &mut findings);
+        self.kind.check_declared(Node::from_expression(properties), &mut findings);
+        self.kind.check(Node::from_expression(properties), &mut findings);
         self.kind.warn_when_declared(&mut findings);
-        crate::not_running::warn(self.name(), Node::of(properties), &mut findings);
+        crate::not_running::warn(self.name(), Node::from_expression(properties), &mut findings);
         for mut diagnostic in findings.into_diagnostics() {
             diagnostic.path = context.base.join(&diagnostic.path);
             context.found.push(diagnostic);
@@ -536,7 +536,7 @@ impl TypeRules for TypeEntry {
 
     /// The paths of the credentials in a declared object.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
-        self.kind.find_credentials(Node::of(properties))
+        self.kind.find_credentials(Node::from_expression(properties))
     }
 }
 

@@ -85,7 +85,7 @@ fn find(
     // For each doomed object, the records of work that need it.
     let mut users = vec![Vec::new(); doomed.len()];
     for record in &work {
-        let needed = needs.of(tx, record)?;
+        let needed = needs.needed_by(tx, record)?;
         for (_, users) in doomed.iter().zip(&mut users).filter(|(object, _)| needed.contains(&object.id)) {
             users.push(record);
         }

@@ -53,7 +53,7 @@ impl<'c> Needs<'c> {
     }
 
     /// The ids of the objects that a record of work needs, directly or through other objects.
-    pub(super) fn of(
+    pub(super) fn needed_by(
         &mut self,
         tx: &mut dyn DomainTx,
         work: &StoredObject,
@@ -125,7 +125,7 @@ fn references(
         && entry.inherits_model(properties)
         && let Some(project) = tx.get(project.as_str())?
     {
-        ids.extend(ProjectSettings::of(&project)?.default_model_route_id);
+        ids.extend(ProjectSettings::from_project(&project)?.default_model_route_id);
     }
     Ok(ids)
 }

@@ -99,7 +99,8 @@ fn inexact_that_is_read(logic: &Json, data: &Json) -> Option<String> {
     let mut path = String::new();
     // The expression is analysed only once such an integer turns up.
     let mut read = None;
-    let mut is_read = |path: &str| read.get_or_insert_with(|| Reads::of(Node::Plain(logic))).covers(path);
+    let mut is_read =
+        |path: &str| read.get_or_insert_with(|| Reads::from_logic(Node::Plain(logic))).covers(path);
     leads_to_inexact(data, &mut path, &mut is_read).then_some(path)
 }
 
@@ -133,7 +134,7 @@ enum Reads<'l> {
 
 impl<'l> Reads<'l> {
     /// Collects the literal paths of `var`. Any `val`, and a computed, escaped or empty path, may read anything.
-    fn of(logic: Node<'l>) -> Self {
+    fn from_logic(logic: Node<'l>) -> Self {
         let mut paths = Vec::new();
         let mut pending = vec![(logic, false)];
         while let Some((node, is_of_element)) = pending.pop() {

@@ -223,7 +223,7 @@ mod tests {
             Expr::object([("==".into(), Expr::array(vec![reference(), Expr::from(json!(1))]))].into());
         for expression in [reference(), nested] {
             let mut findings = Findings::default();
-            check(Node::of(&expression), &Path::of(["guard"]), &mut findings);
+            check(Node::from_expression(&expression), &Path::of(["guard"]), &mut findings);
             assert_eq!(findings.into_diagnostics().count(), 0);
         }
     }

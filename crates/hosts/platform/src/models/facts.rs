@@ -22,7 +22,7 @@ pub struct ModelFacts(String);
 
 impl ModelFacts {
     /// The facts of a model, under any prefix or suffix that a provider gives its name.
-    pub fn of(model: &str) -> Self {
+    pub fn from_model(model: &str) -> Self {
         Self(model.to_ascii_lowercase())
     }
 
@@ -171,7 +171,7 @@ mod tests {
             ("claude-next", false, false, 128_000),
             ("kimi-k2", true, true, 4096),
         ] {
-            let facts = ModelFacts::of(model);
+            let facts = ModelFacts::from_model(model);
             let found = (facts.takes_sampling(None), facts.takes_forced_tool(), facts.most_tokens());
             assert_eq!(found, (sampling, forced, most), "{model}");
         }
@@ -194,18 +194,18 @@ mod tests {
             ("gemini-pro-latest", "minimal", Some(Level("low"))),
             ("endpoints/123", "high", Some(Level("high"))),
         ] {
-            assert_eq!(ModelFacts::of(model).thinking(effort), expected, "{model} {effort}");
+            assert_eq!(ModelFacts::from_model(model).thinking(effort), expected, "{model} {effort}");
         }
     }
 
     #[test]
     fn a_reasoning_model_of_openai_takes_a_temperature_only_without_reasoning() {
         for model in ["gpt-5.6", "openai/gpt-5-mini", "us.openai.gpt-6-sol", "o3", "o4-mini"] {
-            let facts = ModelFacts::of(model);
+            let facts = ModelFacts::from_model(model);
             assert!(!facts.takes_sampling(Some("low")) && facts.takes_sampling(Some("none")), "{model}");
         }
         for model in ["gpt-4o", "gpt-35-turbo", "gpt-5-chat-latest", "openai/gpt-oss-120b", "olmo2"] {
-            assert!(ModelFacts::of(model).takes_sampling(None), "{model}");
+            assert!(ModelFacts::from_model(model).takes_sampling(None), "{model}");
         }
     }
 }

@@ -47,7 +47,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
         let by_label = |name: &'static str| {
             ResourcesByLabel(
                 of_type(name)
-                    .map(|resource| (resource.label.as_str(), Node::of(&resource.properties)))
+                    .map(|resource| (resource.label.as_str(), Node::from_expression(&resource.properties)))
                     .collect(),
             )
         };
@@ -57,7 +57,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
             found.extend(problem.map(|message| Diagnostic::warning(ErrorCode::InvalidValue, path, message)));
         };
         for agent in of_type("agent") {
-            let properties = Node::of(&agent.properties);
+            let properties = Node::from_expression(&agent.properties);
             let Some(temperature) = properties.member("temperature") else { continue };
             let route = routes.named_by(properties, "model_route_id");
             // Without a route, the agent itself names the provider and the model.
@@ -69,7 +69,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
             warn(agent.properties_path.key("temperature"), problem);
         }
         for provider in of_type("ai_provider") {
-            let properties = Node::of(&provider.properties);
+            let properties = Node::from_expression(&provider.properties);
             let temperature = properties.member("config").and_then(|config| config.member("temperature"));
             let path = provider.properties_path.key("config").key("temperature");
             warn(path, temperature.and_then(|value| problem(value, None, Some(properties))));
@@ -95,7 +95,7 @@ fn problem<'a>(temperature: Node<'_>, model: Option<Node<'a>>, provider: Option<
     let setting = |path: &[&str]| path.iter().try_fold(provider?, |node, name| node.member(name));
     let text = |path: &[&str]| setting(path).and_then(Node::text);
     let model = model.or_else(|| setting(&["default_model"]))?.text()?;
-    let facts = ModelFacts::of(model);
+    let facts = ModelFacts::from_model(model);
     let effort = text(&["config", "reasoning_effort"]).or_else(|| text(&["config", "reasoning", "effort"]));
     let thinking = text(&["config", "thinking", "type"])
         .or_else(|| text(&["config", "additionalModelRequestFields", "thinking", "type"]));

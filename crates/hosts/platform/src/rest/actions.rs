@@ -1,12 +1,12 @@
 //! Actions: the operations on an item beyond reading and writing it.
 
-use crate::bag::is_kind;
 use crate::caller::Caller;
 use crate::definition::Act;
 use crate::fields;
 use crate::findings::Refusal;
 use crate::node::Node;
 use crate::platform::Platform;
+use crate::properties::is_kind;
 use crate::registry;
 use crate::rest::{
     PlatformError,
@@ -42,13 +42,13 @@ impl Platform {
             let Caller { actor, kind: actor_kind } = caller.clone();
             let operation = action.operation;
             let job_entry = Arc::clone(&entry);
-            let companion = self.companion.clone();
+            let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-                if let Some(companion) = &companion {
+                if let Some(call_hooks) = &call_hooks {
                     // The access decision is checked again in the transaction, against the stored object.
-                    companion.found(&object)?;
+                    call_hooks.found(&object)?;
                 }
                 let act = Act {
                     operation,
@@ -62,8 +62,8 @@ impl Platform {
                 };
                 let answer = job_entry.kind().run_action(tx, act)?;
                 // An action's response need not be the object, so the object is read again for the check.
-                if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {
-                    companion.changed(&object)?;
+                if let (Some(call_hooks), Some(object)) = (&call_hooks, tx.get(&id)?) {
+                    call_hooks.changed(&object)?;
                 }
                 Ok(answer)
             });

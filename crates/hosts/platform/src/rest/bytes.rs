@@ -1,7 +1,6 @@
 //! Uploads and downloads files. A file's bytes are limited in size, stored in a separate object, and deleted with it.
 
 use super::handlers::{is_visible, served};
-use crate::bag::Completeness;
 use crate::body;
 use crate::caller::Caller;
 use crate::document::{Document, FILE_DOCUMENT};
@@ -10,6 +9,7 @@ use crate::fields;
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
+use crate::properties::Completeness;
 use crate::registry;
 use crate::rest::PlatformError;
 use crate::types::file::content_id;
@@ -96,7 +96,7 @@ impl Platform {
         let entry = served(&TypeName::from(FILE))?;
         let reader = self.store.reader();
         let found = reader.object(id).await?.filter(|object| is_visible(object, &entry, projects));
-        let file = Document::of(&found.ok_or_else(|| entry.not_found(id))?)?;
+        let file = Document::from_object(&found.ok_or_else(|| entry.not_found(id))?)?;
         let text = |name: &str| file.masked().get(name).and_then(Json::as_str).map(str::to_owned);
         let document = file.system.get(FILE_DOCUMENT).and_then(Json::as_str);
         // Uploaded bytes come first. A file that only backs a document has the document's text.
@@ -135,7 +135,7 @@ fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>),
 
 /// A document's text as bytes, with secrets masked.
 fn text_of(document: &StoredObject) -> Result<Option<Vec<u8>>, UnreadableRecord> {
-    let shown = Document::of(document)?.masked();
+    let shown = Document::from_object(document)?.masked();
     Ok(shown[CONTENT].as_str().map(|text| text.as_bytes().to_vec()))
 }
 

@@ -44,7 +44,7 @@ impl From<JobFailure> for PlatformError {
 
 impl From<DomainError> for PlatformError {
     fn from(error: DomainError) -> Self {
-        JobFailure::of(error.into(), None).into()
+        JobFailure::from_failure(error.into(), None).into()
     }
 }
 

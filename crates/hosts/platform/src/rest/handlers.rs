@@ -1,10 +1,9 @@
-//! Creates, reads, updates and deletes objects over REST, by the same rules as a deploy. A call's companion holds
+//! Creates, reads, updates and deletes objects over REST, by the same rules as a deploy. `CallHooks` holds
 //! the hooks that check access again inside its transaction.
 
-use crate::bag::Completeness;
 use crate::body;
+use crate::call_hooks::with_hooks;
 use crate::caller::Caller;
-use crate::companion::accompanied;
 use crate::definition::{RevealedSecrets, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
@@ -12,6 +11,7 @@ use crate::failure::JobFailure;
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
+use crate::properties::Completeness;
 use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
@@ -145,12 +145,12 @@ impl Platform {
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
             let job_entry = Arc::clone(&entry);
-            let companion = self.companion.clone();
+            let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-                if let Some(companion) = &companion {
-                    companion.found(&object)?;
+                if let Some(call_hooks) = &call_hooks {
+                    call_hooks.found(&object)?;
                 }
                 // The version is compared after the access check.
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
@@ -165,9 +165,9 @@ impl Platform {
                     &given,
                     &cleared,
                 )?;
-                if let Some(companion) = &companion {
+                if let Some(call_hooks) = &call_hooks {
                     // Access must also hold for the changed object, or the whole transaction fails.
-                    companion.changed(&object)?;
+                    call_hooks.changed(&object)?;
                 }
                 representation(&job_entry, &object)
             });
@@ -193,14 +193,14 @@ impl Platform {
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
             let job_entry = Arc::clone(&entry);
-            let companion = self.companion.clone();
+            let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or(DomainError::NotFound { id })?;
-                if let Some(companion) = &companion {
-                    companion.found(&object)?;
+                if let Some(call_hooks) = &call_hooks {
+                    call_hooks.found(&object)?;
                     // The caller must also be allowed to delete the objects that the delete cascades to.
-                    companion.along(&deletion::along(tx, &object, force)?)?;
+                    call_hooks.along(&deletion::along(tx, &object, force)?)?;
                 }
                 deletion::delete(tx, &key, &object, force)?;
                 Ok(Json::Null)
@@ -209,16 +209,16 @@ impl Platform {
         })
     }
 
-    /// Runs a job in one transaction, with the companion's hooks and an optional idempotency token.
+    /// Runs a job in one transaction, with the call's hooks and an optional idempotency token.
     pub(super) async fn rest_run(
         &self,
         entry: &TypeEntry,
         token: Option<ClientToken>,
         job: DomainJob,
     ) -> Result<Json, PlatformError> {
-        let job = accompanied(job, self.companion.clone());
+        let job = with_hooks(job, self.call_hooks.clone());
         let answer = self.store.domain(None, token, job).await;
-        answer.map_err(|failure| JobFailure::of(failure, Some(entry)).into())
+        answer.map_err(|failure| JobFailure::from_failure(failure, Some(entry)).into())
     }
 
     /// Derives an idempotency token from the caller's, so that no other type, project or deploy shares it.

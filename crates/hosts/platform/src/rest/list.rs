@@ -120,7 +120,7 @@ impl Platform {
             reader.objects(&query).await?
         } else {
             let passes = |object: &StoredObject| {
-                let document = Document::of(object)?;
+                let document = Document::from_object(object)?;
                 let is_meant = tests.iter().all(|test| test(&document));
                 Ok(is_meant && may_see.is_none_or(|may_see| may_see(object)))
             };

@@ -1,7 +1,6 @@
 //! Adds or updates several of a project's prices in one transaction.
 
 use super::handlers::served;
-use crate::bag::Completeness;
 use crate::body;
 use crate::caller::Caller;
 use crate::definition::TypeEntry;
@@ -10,6 +9,7 @@ use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
+use crate::properties::Completeness;
 use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
@@ -89,7 +89,7 @@ fn existing(
     let properties = Json::Object(members);
     let Some(key) = entry.kind().build_unique_keys(&properties).into_iter().next() else { return Ok(None) };
     let Some(found) = tx.find(Some(project), TYPE, &key)? else { return Ok(None) };
-    let was = Document::of(&found)?.properties;
+    let was = Document::from_object(&found)?.properties;
     let from = properties["effective_from"].as_str().unwrap_or_default();
     let changes = ["unit", "unit_price", "meter_type"]
         .iter()

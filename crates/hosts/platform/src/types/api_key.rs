@@ -283,7 +283,7 @@ impl ApiKeyRecord {
     ///
     /// # Errors
     /// The key is damaged.
-    pub fn of(object: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
+    pub fn from_object(object: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
         if object.type_name != NAME {
             return Ok(None);
         }
@@ -308,5 +308,5 @@ pub(crate) async fn find(
     let found = KeyDigest::find(reader, None, &digest_key(&digest)).await?;
     let Some(found) = found.filter(|found| found.doc.digest == digest) else { return Ok(None) };
     let Some(record) = reader.object(&found.doc.api_key_id).await? else { return Ok(None) };
-    Ok(ApiKeyRecord::of(&record)?)
+    Ok(ApiKeyRecord::from_object(&record)?)
 }

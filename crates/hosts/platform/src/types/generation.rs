@@ -138,7 +138,7 @@ impl PlatformType for Generation {
 /// Builds a generation's transcript: its input, the steps of its trace, and its answer, with secrets masked.
 fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let id = &act.object.id;
-    let document = Document::of(&act.object)?;
+    let document = Document::from_object(&act.object)?;
     if document.system.contains_key(PURGED) {
         let message = format!("The content of generation '{id}' was purged.");
         return Err(Refusal::new(ErrorCode::GenerationContentUnavailable, message).into());
@@ -150,7 +150,12 @@ fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError>
     }
     // Without a trace the transcript has no steps.
     let trace = shown["trace_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
-    let trace = trace.as_ref().map(Document::of).transpose()?.map(|trace| trace.masked()).unwrap_or_default();
+    let trace = trace
+        .as_ref()
+        .map(Document::from_object)
+        .transpose()?
+        .map(|trace| trace.masked())
+        .unwrap_or_default();
     let steps = trace["steps"].as_array().map_or(&[][..], Vec::as_slice);
     let mut transcript = json!({
         "generation_id": id,

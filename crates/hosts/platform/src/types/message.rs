@@ -163,7 +163,7 @@ impl PlatformType for Message {
     ) -> Result<(), DomainError> {
         let id = context.after.get("session_id").and_then(Json::as_str).unwrap_or_default();
         let Some(stored) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
-        let session = Document::of(&stored)?;
+        let session = Document::from_object(&stored)?;
         let now = tx.now()?;
         ensure_session_open(&stored, now)?;
         let conversation = of_system(&session.system, CONVERSATION_ID);
@@ -204,7 +204,7 @@ impl PlatformType for Message {
 /// # Errors
 /// `SESSION_CLOSED`, `SESSION_EXPIRED`.
 pub fn ensure_session_open(stored: &StoredObject, now: Timestamp) -> Result<(), DomainError> {
-    let session = Document::of(stored)?;
+    let session = Document::from_object(stored)?;
     let id = &stored.id;
     if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
         return Err(Refusal::new(ErrorCode::SessionClosed, format!("Session '{id}' is closed.")).into());

@@ -71,8 +71,8 @@ fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
 }
 
 /// Reports members of an object that are known not to be strings.
-fn check_text_members(bag: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
-    for (name, member) in bag.map(Node::members).unwrap_or_default() {
+fn check_text_members(properties: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
+    for (name, member) in properties.map(Node::members).unwrap_or_default() {
         if !member.is_expression() && member.text().is_none() {
             let path = at.key(name);
             findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
@@ -81,13 +81,13 @@ fn check_text_members(bag: Option<Node<'_>>, at: &Path, findings: &mut Findings)
 }
 
 /// Reports unknown members of an object.
-fn check_known(bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
-    check_known_as(ErrorCode::ValidationFailed, bag, known, at, findings);
+fn check_known(properties: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
+    check_known_as(ErrorCode::ValidationFailed, properties, known, at, findings);
 }
 
 /// The same, with a wire code of the type's own.
-fn check_known_as(wire: ErrorCode, bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
-    for (name, _) in bag.members() {
+fn check_known_as(wire: ErrorCode, properties: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
+    for (name, _) in properties.members() {
         if !known.contains(&name) {
             let message = format!("Unknown {at} field '{name}'. Allowed: {}", known.join(", "));
             findings.coded(wire, ErrorCode::UnknownKey, at.key(name), message);
@@ -96,8 +96,8 @@ fn check_known_as(wire: ErrorCode, bag: Node<'_>, known: &[&str], at: &Path, fin
 }
 
 /// Reports a number that is certainly below `least` or not whole.
-fn check_least(bag: Node<'_>, name: &str, least: i64, at: &Path, findings: &mut Findings) {
-    if bag.member(name).is_some_and(|value| !value.may_be_integer(least)) {
+fn check_least(properties: Node<'_>, name: &str, least: i64, at: &Path, findings: &mut Findings) {
+    if properties.member(name).is_some_and(|value| !value.may_be_integer(least)) {
         let path = at.key(name);
         let message = format!("`{path}` must be an integer of at least {least}");
         findings.error(ErrorCode::InvalidValue, path, message);

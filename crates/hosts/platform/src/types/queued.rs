@@ -22,7 +22,7 @@ const MOST_CHILDREN: usize = 1_000_000;
 
 /// The status as answers show it.
 pub(super) const SHOWN: Extra =
-    Extra { name: STATUS, kind: "string", nullable: false, value: |system| of(system, STATUS) };
+    Extra { name: STATUS, kind: "string", nullable: false, value: |system| system_member(system, STATUS) };
 
 /// An [`Extra`] that shows a member of the system part, or null.
 macro_rules! shown {
@@ -38,7 +38,7 @@ macro_rules! shown {
 pub(super) use shown;
 
 /// A member of the system part.
-pub(super) fn of(system: &Map<String, Json>, name: &str) -> Json {
+pub(super) fn system_member(system: &Map<String, Json>, name: &str) -> Json {
     system.get(name).cloned().unwrap_or_default()
 }
 

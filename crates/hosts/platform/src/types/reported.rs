@@ -78,7 +78,7 @@ pub(super) const REDACTED: crate::definition::Extra =
 
 /// Removes the `content` properties from a record, and keeps its metadata. A second purge changes nothing.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
-    if Document::of(&act.object)?.system.contains_key(PURGED) {
+    if Document::from_object(&act.object)?.system.contains_key(PURGED) {
         return representation(act.entry, &act.object);
     }
     let now = iso(tx.now()?);

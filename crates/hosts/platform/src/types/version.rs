@@ -2,10 +2,10 @@
 //! its own.
 
 use super::guardrail::{Guardrail, IN_DOCUMENT};
-use crate::bag::Completeness;
 use crate::definition::{Act, Definition, Extra, LABEL, PlatformCatalog, PlatformType, Versions};
 use crate::document::{Document, VERSION};
 use crate::draft::{self, WriteInput};
+use crate::properties::Completeness;
 use crate::route::{RestAction, RestParent, RestRoute};
 use crate::versions::{CREATED_BY, PROPERTIES, entry_of};
 use crate::view::representation;
@@ -213,7 +213,7 @@ pub(crate) fn restore_version(
     version: &StoredObject,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let record = Document::of(version)?.open_whole(key, &version.id)?;
+    let record = Document::from_object(version)?.open_whole(key, &version.id)?;
     let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
     let given = WriteInput {
         properties: Secret::new(properties),

@@ -33,7 +33,7 @@ pub(super) fn restart(
     key: &InstanceKey,
     webhook: &StoredObject,
 ) -> Result<(), DomainError> {
-    let document = Document::of(webhook)?;
+    let document = Document::from_object(webhook)?;
     let opened = document.open(key, &webhook.id);
     let mut system = document.system;
     system.shift_remove(CURSOR);
@@ -50,14 +50,15 @@ pub fn pass_on(
     records: &[AuditRecord],
     permitted: Option<&ActorId>,
 ) -> Result<(), DomainError> {
-    let (Some(last), Some(cursor), Some(project)) = (records.last(), Cursor::of(webhook)?, &webhook.project)
+    let (Some(last), Some(cursor), Some(project)) =
+        (records.last(), Cursor::from_webhook(webhook)?, &webhook.project)
     else {
         return Ok(());
     };
     let subscription = Subscription { webhook: webhook.id.clone(), subscriber: subscriber(webhook) };
     let event =
         Event { project, name: AUDIT_ENTRY, resource_type: "audit", resource_id: "", data: &Json::Null };
-    let opened = Document::of(webhook)?.open(key, &webhook.id);
+    let opened = Document::from_object(webhook)?.open(key, &webhook.id);
     // The webhook's policy is asked once for all entries, with a wildcard as the resource.
     let passes = match opened.properties.expose()["policy_id"].as_str() {
         Some(id) => is_allowed(id, tx.get(id)?.as_ref(), &Event { resource_id: "*", ..event }),

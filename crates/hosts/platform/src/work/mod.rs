@@ -53,7 +53,7 @@ pub fn reschedule(
     key: &InstanceKey,
     trigger: &StoredObject,
 ) -> Result<(), DomainError> {
-    let Document { properties, mut system, .. } = Document::of(trigger)?;
+    let Document { properties, mut system, .. } = Document::from_object(trigger)?;
     schedule(tx, &trigger.id, &properties, &mut system)?;
     rewrite(tx, registry::catalog(), key, trigger, |document| document.system = system).map(drop)
 }

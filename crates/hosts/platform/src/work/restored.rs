@@ -118,7 +118,7 @@ pub fn discard(
         // A run has neither an entry nor the mark if it was cancelled with its parent.
         return if is_marked(&object) { discard_marked(tx, key, &object, actor) } else { Ok(()) };
     };
-    if let Some(state) = Ingestion::of(&object)? {
+    if let Some(state) = Ingestion::from_document(&object)? {
         let failure = (ErrorCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
         return state.ended(Some(failure)).save(tx, key, &object).map(drop);
     }

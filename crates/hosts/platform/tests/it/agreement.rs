@@ -1,4 +1,4 @@
-//! What a template may declare and what a route accepts is the same: one verdict per bag.
+//! What a template may declare and what a route accepts is the same: one verdict per set of properties.
 
 use crate::world::{World, provider};
 use formwork_core_model::{ErrorCode, Json};
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 /// Values that are right in some places and wrong in others. None refers to anything, so that the
-/// verdict rests on the bag alone.
+/// verdict rests on the properties alone.
 fn value() -> impl Strategy<Value = Json> {
     let leaf = prop_oneof![
         Just(Json::Null),
@@ -55,7 +55,7 @@ fn value() -> impl Strategy<Value = Json> {
 }
 
 /// A type, and the properties that may be drawn for it.
-fn bag() -> impl Strategy<Value = (&'static str, Vec<(&'static str, Json)>)> {
+fn property_set() -> impl Strategy<Value = (&'static str, Vec<(&'static str, Json)>)> {
     let of = |type_name: &'static str, names: &'static [&'static str]| {
         prop::collection::vec((prop::sample::select(names), value()), 0..4)
             .prop_map(move |members| (type_name, members))
@@ -119,7 +119,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_bag_has_one_verdict((type_name, members) in bag()) {
+    fn the_same_properties_have_one_verdict((type_name, members) in property_set()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         let world = World::new();
         let base = match type_name {

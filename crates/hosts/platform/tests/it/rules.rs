@@ -17,10 +17,12 @@ pub(crate) fn plain(value: Json) -> Expr {
     Expr::from(value)
 }
 
-/// Checks many bags and shows each with what was found.
-pub(crate) fn findings(type_name: &str, bags: &[Json]) -> String {
-    let line = |bag: &Json| format!("{bag}\n  {}", check(type_name, &plain(bag.clone())).join("\n  "));
-    bags.iter().map(line).collect::<Vec<_>>().join("\n")
+/// Checks many sets of properties and shows each with what was found.
+pub(crate) fn findings(type_name: &str, property_sets: &[Json]) -> String {
+    let line = |properties: &Json| {
+        format!("{properties}\n  {}", check(type_name, &plain(properties.clone())).join("\n  "))
+    };
+    property_sets.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
@@ -372,9 +374,10 @@ fn deep_values_are_checked_without_overflowing_the_stack() {
     for _ in 0..2_000 {
         deep = Json::Array(vec![deep]);
     }
-    let mut bag = json!({ "type": "pipeline", "pipeline": { "steps": [{ "id": "a", "tool_id": "t" }] } });
-    bag["pipeline"]["steps"][0]["input"] = deep;
-    let tool = plain(bag);
+    let mut properties =
+        json!({ "type": "pipeline", "pipeline": { "steps": [{ "id": "a", "tool_id": "t" }] } });
+    properties["pipeline"]["steps"][0]["input"] = deep;
+    let tool = plain(properties);
     let found = check("tool", &tool);
     assert_eq!(found, ["p.pipeline: Pipeline step 'a' references step 'a', which is not an earlier step."]);
 }

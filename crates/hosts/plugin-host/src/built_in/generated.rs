@@ -123,7 +123,7 @@ impl Generated {
 
     /// The API versions of the schema.
     pub(crate) fn versions(&self) -> Option<SchemaManifest> {
-        SchemaManifest::of((self.schema.versions)().iter().map(String::as_str))
+        SchemaManifest::from_directories((self.schema.versions)().iter().map(String::as_str))
     }
 
     /// The types of one version, or of all.

@@ -18,7 +18,7 @@ pub(crate) struct ManifestSettings {
 }
 
 impl ManifestSettings {
-    pub(crate) fn of(manifest: &Manifest) -> Self {
+    pub(crate) fn from_manifest(manifest: &Manifest) -> Self {
         Self {
             namespace: manifest.namespace.clone().unwrap_or_default(),
             settings: manifest.host_settings.clone().unwrap_or_default(),
@@ -30,7 +30,7 @@ impl ManifestSettings {
     pub(crate) async fn of_unusable(installed: &Installed) -> Self {
         let path = installed.manifest();
         match tokio::task::spawn_blocking(move || pkl::manifest(&path)).await {
-            Ok(Ok(manifest)) => Self::of(&manifest),
+            Ok(Ok(manifest)) => Self::from_manifest(&manifest),
             _ => Self::default(),
         }
     }
@@ -61,7 +61,7 @@ pub(crate) fn collect(plugins: &[Plugin]) -> PluginHints {
                 hints.add_nested_targets(&plugin.namespace);
             }
             if rules.descriptor().is_some_and(|descriptor| descriptor.holds_only_secret == Some(true)) {
-                hints.add_secret_holder(rules.schema().type_name.as_str(), None);
+                hints.add_secret_only_store(rules.schema().type_name.as_str(), None);
             }
             for content in rules.descriptor().into_iter().flat_map(|descriptor| &descriptor.contents) {
                 hints.add_content(rules.schema().type_name.clone(), content.clone());

@@ -24,7 +24,7 @@ pub(super) enum Format {
 
 impl Format {
     /// Recognises an archive by its first bytes; `None` for a directory or any other file.
-    pub(super) fn of(path: &Path) -> io::Result<Option<Self>> {
+    pub(super) fn detect(path: &Path) -> io::Result<Option<Self>> {
         if !fs::metadata(path)?.is_file() {
             return Ok(None);
         }

@@ -103,7 +103,7 @@ impl PreparedPlugin {
     /// # Errors
     /// [`SetupError`]. Installed plugins are unchanged.
     pub fn copy(path: &Path, program: Option<&Path>, plugins: &Path) -> Result<Self, SetupError> {
-        let format = archive::Format::of(path).map_err(cannot("read", path))?;
+        let format = archive::Format::detect(path).map_err(cannot("read", path))?;
         let plugins = std::path::absolute(plugins).map_err(cannot("create", plugins))?;
         let scratch = scratch_in(&plugins)?;
         let source = match format {
@@ -131,7 +131,7 @@ impl PreparedPlugin {
         let path = scratch.path().join("download");
         fs::write(&path, bytes).map_err(cannot("write", &path))?;
         let refused = |reason| SetupError::Archive { path: url.into(), reason };
-        if archive::Format::of(&path).map_err(cannot("read", &path))?.is_none() {
+        if archive::Format::detect(&path).map_err(cannot("read", &path))?.is_none() {
             return Err(refused("it is not a `.tar.gz`, `.tar` or `.zip` file".to_owned()));
         }
         Self::copy(&path, None, plugins).map_err(|error| match error {

@@ -55,7 +55,7 @@ struct Record {
 
 impl PluginOrigin {
     /// The origin of the version of the plugin `name` in `directory`.
-    pub fn of(directory: &Path, name: &str) -> Self {
+    pub fn from_directory(directory: &Path, name: &str) -> Self {
         let text = fs::read(directory.join(FILE)).unwrap_or_default();
         let Ok(record) = serde_json::from_slice::<Record>(&text) else { return Self::Unverified };
         let has = |describe: Describe, digest: &str| {

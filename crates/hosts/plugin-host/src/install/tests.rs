@@ -224,7 +224,7 @@ fn an_origin_holds_until_an_installed_file_changes() {
         prepared.record_origin(PublishedArchives::new()).unwrap();
         prepared.install().unwrap()
     };
-    let is_locked = |directory: &Path| PluginOrigin::of(directory, "cloud").satisfies(&locked);
+    let is_locked = |directory: &Path| PluginOrigin::from_directory(directory, "cloud").satisfies(&locked);
     for changed in ["cloud", MANIFEST, "schema/pkl/added.pkl"] {
         let directory = install(None);
         fs::write(directory.join("cloud"), "the program").unwrap();

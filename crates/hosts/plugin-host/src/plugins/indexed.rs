@@ -130,7 +130,10 @@ impl Plugins {
             if plugin.other_versions.is_empty() {
                 return plugin;
             }
-            self.versions.of(&plugin.name).and_then(|version| plugin.in_version(&version)).unwrap_or(plugin)
+            self.versions
+                .version(&plugin.name)
+                .and_then(|version| plugin.in_version(&version))
+                .unwrap_or(plugin)
         })
     }
 

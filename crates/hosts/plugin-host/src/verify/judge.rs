@@ -14,7 +14,7 @@ const MAX_EDITS: usize = 1;
 
 /// Checks a schema's declarations. If `namespace` is `None`, the types' namespaces are not checked.
 pub(super) fn judge(facts: &Facts, namespace: Option<&str>, found: &mut Findings) {
-    let known = ClassIndex::of(facts);
+    let known = ClassIndex::from_facts(facts);
     let Findings { errors, warnings } = found;
     for class in &facts.classes {
         let mut error = |message: String| _ = errors.insert(class.location.mistake(message));
@@ -86,7 +86,7 @@ struct ClassIndex<'a> {
 }
 
 impl<'a> ClassIndex<'a> {
-    fn of(facts: &'a Facts) -> Self {
+    fn from_facts(facts: &'a Facts) -> Self {
         let mut by_type: BTreeMap<&str, Vec<&ClassFacts>> = BTreeMap::new();
         for class in &facts.classes {
             if let Some(type_name) = &class.type_name {

@@ -63,7 +63,7 @@ fn a_name_that_leads_elsewhere_puts_nothing_there() {
     {
         let manifest = format!("name = \"{name}\"\nversion = \"{version}\"\n");
         fs::write(source.join("formae-plugin.pkl"), manifest).unwrap();
-        let staged = Staged::of(&source, Some(&program));
+        let staged = Staged::from_path(&source, Some(&program));
         assert!(matches!(staged, Err(StageError::Manifest { .. })), "{name} {version}: {staged:?}");
         assert!(!victim.exists());
     }

@@ -9,7 +9,7 @@ pub struct Fields(pub BTreeSet<String>);
 
 impl Fields {
     /// Returns the fields of a schema.
-    pub fn of(schema: &Schema) -> Self {
+    pub fn from_schema(schema: &Schema) -> Self {
         Self(schema.fields.iter().cloned().collect())
     }
 

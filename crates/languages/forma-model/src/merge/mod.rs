@@ -306,12 +306,12 @@ impl Merger {
             // The merged forma no longer knows where these have their secrets, so it could not mask them later.
             let repeated =
                 Forma { targets: repeated_targets, source_map: merged.source_map, ..Forma::default() };
-            merged.source_map = Arc::new(repeated.drawable());
+            merged.source_map = Arc::new(repeated.redacted_source());
         }
         if conflicts.is_empty() {
             return Ok(merged);
         }
-        let map = merged.drawable();
+        let map = merged.redacted_source();
         let mut diagnostics = Diagnostics::default();
         for Conflict { error, first } in conflicts {
             let place = map.place(&error.path);

@@ -51,7 +51,7 @@ fn merge(first: Json, second: Json) -> Result<Forma, MergeError> {
 
 /// A forma as a server reads it.
 fn sent(forma: &Forma) -> Forma {
-    let source_map = Arc::new(wire::Places::of(&forma.source_map).into_map().unwrap());
+    let source_map = Arc::new(wire::Places::from_source_map(&forma.source_map).into_map().unwrap());
     Forma { source_map, ..read(wire::write(forma)).unwrap() }
 }
 
@@ -80,7 +80,7 @@ fn each_declaration_keeps_its_file_and_line_on_the_server() {
 fn a_target_that_is_declared_alike_is_kept_once_and_masked_in_both_files() {
     let forma = merge(document("a"), document("b")).unwrap();
     assert_eq!(forma.targets.len(), 1);
-    assert!(forma.drawable().files.iter().all(|file| !file.text.contains("hush")));
+    assert!(forma.redacted_source().files.iter().all(|file| !file.text.contains("hush")));
 }
 
 #[test]

@@ -173,7 +173,7 @@ impl Forma {
         if self.observers.iter().all(Observer::is_rendered) {
             return;
         }
-        let graph = Dependents::of(self);
+        let graph = Dependents::from_forma(self);
         let unrendered = self.observers.iter().filter(|observer| !observer.is_rendered());
         let entry = |observer| self.entry(observer, &graph.behind(self.members(observer)), Vec::new());
         self.waiting = unrendered.map(entry).collect();
@@ -182,7 +182,7 @@ impl Forma {
     /// Makes exactly the charts wait that look up an object in `writes`, or one of another waiting chart. None waits for a
     /// resource that needs it, or whose address is among the `applied` ones: that one may change in every plan.
     pub fn hold_charts(&mut self, writes: &Writes, applied: &BTreeSet<String>) -> Failures {
-        let mut graph = Dependents::of(self);
+        let mut graph = Dependents::from_forma(self);
         let mut failures = Failures::default();
         let mut held: BTreeSet<usize> = BTreeSet::new();
         let mut waiting = Vec::new();
@@ -316,7 +316,7 @@ fn add_referred(value: &Expr, found: &mut Vec<RefTarget>) {
 struct Dependents(Vec<Vec<usize>>);
 
 impl Dependents {
-    fn of(forma: &Forma) -> Self {
+    fn from_forma(forma: &Forma) -> Self {
         let resources = &forma.resources;
         let positions: HashMap<String, usize> = resources.iter().map(Resource::address).zip(0..).collect();
         let mut dependents = vec![Vec::new(); resources.len()];

@@ -27,7 +27,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
     manifests.retain(|namespace, _| !is_own(namespace));
     for (namespace, versions) in &forma.package_versions {
         manifests.extend(
-            SchemaManifest::of(versions.iter().map(String::as_str))
+            SchemaManifest::from_directories(versions.iter().map(String::as_str))
                 .map(|manifest| (namespace.clone(), manifest)),
         );
     }
@@ -108,7 +108,9 @@ impl FieldCache<'_> {
             let types = self.schemas.types(namespace, &Narrowing::to(version))?.into_iter();
             self.fields.insert(
                 key.clone(),
-                types.map(|descriptor| (descriptor.type_name, Fields::of(&descriptor.schema))).collect(),
+                types
+                    .map(|descriptor| (descriptor.type_name, Fields::from_schema(&descriptor.schema)))
+                    .collect(),
             );
         }
         Ok(self.fields[&key].get(type_name))
@@ -173,7 +175,7 @@ fn in_words(with: &[String], all: &[String]) -> String {
 /// The fields that a resource sets and that are not among those of its type: outermost ones, in nested objects too.
 fn unknown_fields(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
     let mut missing = BTreeMap::new();
-    let mut waiting = vec![(Part::of(properties), String::new(), Path::root())];
+    let mut waiting = vec![(Part::from_value(properties), String::new(), Path::root())];
     while let Some((value, outer, path)) = waiting.pop() {
         for (name, member) in value.members() {
             let field = Fields::within(&outer, name);
@@ -197,7 +199,7 @@ enum Part<'a> {
 }
 
 impl<'a> Part<'a> {
-    fn of(value: &'a Expr) -> Self {
+    fn from_value(value: &'a Expr) -> Self {
         value.as_plain().map_or(Self::Mixed(value), Self::Plain)
     }
 
@@ -207,7 +209,7 @@ impl<'a> Part<'a> {
                 members.iter().map(|(name, member)| (name.as_str(), Self::Plain(member))).collect()
             }
             Self::Mixed(Expr::Object(members)) => {
-                members.iter().map(|(name, member)| (&**name, Self::of(member))).collect()
+                members.iter().map(|(name, member)| (&**name, Self::from_value(member))).collect()
             }
             _ => Vec::new(),
         }
@@ -216,7 +218,7 @@ impl<'a> Part<'a> {
     fn elements(self) -> Vec<Self> {
         match self {
             Self::Plain(Json::Array(items)) => items.iter().map(Self::Plain).collect(),
-            Self::Mixed(Expr::Array(items)) => items.iter().map(Self::of).collect(),
+            Self::Mixed(Expr::Array(items)) => items.iter().map(Self::from_value).collect(),
             _ => Vec::new(),
         }
     }

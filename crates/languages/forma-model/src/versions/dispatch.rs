@@ -31,7 +31,7 @@ impl Dispatch {
     ///
     /// # Errors
     /// A target sets a version that its package lacks, or two targets set different versions of a local package.
-    pub fn of(
+    pub fn from_configs(
         configs: &Configs,
         manifests: &BTreeMap<String, SchemaManifest>,
         location: SchemaLocation,

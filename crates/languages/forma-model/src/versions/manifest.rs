@@ -14,7 +14,7 @@ pub struct SchemaManifest {
 impl SchemaManifest {
     /// Builds the manifest from the names of a package's directories. Returns `None` if none is a version, in which
     /// case the package has a single schema.
-    pub fn of<'a>(directories: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+    pub fn from_directories<'a>(directories: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut versions: Vec<String> =
             directories.into_iter().filter(|name| is_version(name)).map(str::to_owned).collect();
         versions.sort_by(|left, right| version_order(left, right));

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 fn manifests() -> BTreeMap<String, SchemaManifest> {
     let versions: Vec<String> = (21..37).map(|minor| format!("v1.{minor}")).collect();
-    let manifest = SchemaManifest::of(versions.iter().map(String::as_str)).unwrap();
+    let manifest = SchemaManifest::from_directories(versions.iter().map(String::as_str)).unwrap();
     BTreeMap::from([("K8S".to_owned(), manifest)])
 }
 
@@ -34,7 +34,7 @@ fn k8s(version: &str) -> Versions {
 
 #[test]
 fn manifest_lists_versions_in_order_and_the_highest_is_the_default() {
-    let manifest = SchemaManifest::of(["v1.36", "v1.21", "v1.22"]).unwrap();
+    let manifest = SchemaManifest::from_directories(["v1.36", "v1.21", "v1.22"]).unwrap();
     assert_eq!(manifest.versions, ["v1.21", "v1.22", "v1.36"]);
     assert_eq!(manifest.default, "v1.36");
 }
@@ -52,8 +52,8 @@ fn versions_are_ordered_by_number() {
 
 #[test]
 fn a_plugin_without_version_directories_has_no_manifest() {
-    assert_eq!(SchemaManifest::of(["s3", "vpc", "v", "version", "va.1", "v1."]), None);
-    assert_eq!(SchemaManifest::of([]), None);
+    assert_eq!(SchemaManifest::from_directories(["s3", "vpc", "v", "version", "va.1", "v1."]), None);
+    assert_eq!(SchemaManifest::from_directories([]), None);
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn dispatch(location: SchemaLocation, versions: &[&str]) -> Result<Dispatch, Ver
     let config = |version: &&str| {
         (TargetName::from(*version), ("K8S".to_owned(), json!({ "ApiVersion": version }).into()))
     };
-    Dispatch::of(&versions.iter().map(config).collect(), &manifests(), location)
+    Dispatch::from_configs(&versions.iter().map(config).collect(), &manifests(), location)
 }
 
 #[test]
@@ -170,10 +170,10 @@ fn pitfall_version_directories_with_other_names() {
 
 #[test]
 fn only_directories_named_like_versions_are_versions() {
-    let manifest = SchemaManifest::of(["v1.9", "vpc", "v1.10"]).unwrap();
+    let manifest = SchemaManifest::from_directories(["v1.9", "vpc", "v1.10"]).unwrap();
     assert_eq!(manifest.versions, ["v1.9", "v1.10"]);
     assert_eq!(manifest.default, "v1.10");
-    assert_eq!(SchemaManifest::of(["s3", "vpc"]), None);
+    assert_eq!(SchemaManifest::from_directories(["s3", "vpc"]), None);
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn a_version_that_only_a_project_has_is_extracted_with_the_nearest_one() {
         let configs: Configs = [("t".into(), ("K8S".to_owned(), json!({ "ApiVersion": own }).into()))].into();
         let with = |is_extensible: bool| {
             let configs = Dispatch::with_nearest_versions(&configs, &manifests(), &|_| is_extensible);
-            Dispatch::of(&configs, &manifests(), SchemaLocation::Local)
+            Dispatch::from_configs(&configs, &manifests(), SchemaLocation::Local)
                 .map(|dispatch| dispatch.narrowing("K8S"))
         };
         assert_eq!(with(true), Ok(Narrowing::to(nearest)));

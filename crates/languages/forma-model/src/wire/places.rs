@@ -42,7 +42,7 @@ const NONE: (u32, u32) = (1, 0);
 
 impl Places {
     /// Encodes a source map.
-    pub fn of(map: &SourceMap) -> Self {
+    pub fn from_source_map(map: &SourceMap) -> Self {
         let files = map.files.iter().map(|file| File { name: file.name.clone(), text: file.text.clone() });
         let mut places = Self { files: files.collect(), ..Self::default() };
         places.push(&map.root);
@@ -89,7 +89,7 @@ impl Places {
     /// Decodes the source map.
     ///
     /// # Errors
-    /// The encoding was not produced by [`of`](Self::of).
+    /// The encoding was not produced by [`from_source_map`](Self::from_source_map).
     pub fn into_map(self) -> Result<SourceMap, Malformed> {
         let mut items = self.nodes.split_ascii_whitespace();
         let root = node(&mut items, &mut Names { all: self.names, left: MAX_NAME_BYTES }, 0)?;
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn places_come_back_as_they_were() {
-        let json = Places::of(&map()).to_json().to_string();
+        let json = Places::from_source_map(&map()).to_json().to_string();
         let back = serde_json::from_str::<Places>(&json).unwrap().into_map().unwrap();
         for path in [Path::of(["a"]), Path::of(["a"]).index(0), Path::of(["a"]).index(1), Path::of(["b"])] {
             assert_eq!(back.place(&path), map().place(&path), "{path}");

@@ -254,7 +254,7 @@ impl Source for Modules<'_> {
             }
             SourceFile::new(file.name, text)
         };
-        concealed(self.editable.forma.drawable()).files.into_iter().zip(0..).map(conceal).collect()
+        concealed(self.editable.forma.redacted_source()).files.into_iter().zip(0..).map(conceal).collect()
     }
 
     /// The location of the changed property, or of the resource if it is gone.

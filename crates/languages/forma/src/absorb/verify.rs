@@ -71,7 +71,7 @@ fn respell_documents(properties: &mut Json, before: &Resource, edited: &Resource
     }
 }
 
-/// The JSON document that a resource declares at a path, with a stand-in for each reference.
+/// The JSON document that a resource declares at a path, with a dummy value for each reference.
 fn document_at(resource: &Resource, path: &Path) -> Option<Json> {
     let text = match resource.properties.at(path)? {
         Expr::Leaf(leaf) => leaf.computed(&|reference| Operand::Known(format!("<{reference}>").into()))?,

@@ -10,7 +10,7 @@ use formwork_core_model::{
     Span, Visibility,
 };
 use formwork_forma_model::expansion::{
-    Expanded, Expander, Expansion, Origin, Sharing, SourceCall, Surroundings,
+    Expanded, Expander, Expansion, ExpansionContext, Origin, Sharing, SourceCall,
 };
 use formwork_forma_model::observers::{Completeness, Observations, Observer};
 use formwork_forma_model::references::Envelope;
@@ -63,12 +63,12 @@ impl ListedSource {
             stack: &self.source.stack,
             settings: &self.known,
             target_config: declared_target.map(|declared| &declared.config),
-            surroundings: Surroundings {
+            expansion_context: ExpansionContext {
                 target,
                 declared_target,
                 stack_alias,
                 planned,
-                ..Surroundings::default()
+                ..ExpansionContext::default()
             },
         });
     }

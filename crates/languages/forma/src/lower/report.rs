@@ -180,7 +180,7 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
         if is_invalid_code(error) {
             return Some(DiagnosticDetail::InvalidCode);
         }
-        return Some(match Thrown::of(error)? {
+        return Some(match Thrown::from_error(error)? {
             Thrown::InvalidVariable(name) | Thrown::UnprotectableVariable(name) => {
                 DiagnosticDetail::Variable { name: name.into(), is_given: true, is_missing: false }
             }

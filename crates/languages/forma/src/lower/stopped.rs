@@ -26,7 +26,7 @@ impl Invalid {
             // `@formae` rejects a property's type or value before any line of the forma runs.
             let thrower = &error.trace.first()?.place.uri;
             found.push(to_diagnostic(error));
-            let is_about_property = matches!(Thrown::of(error), Some(Thrown::InvalidVariable(_)));
+            let is_about_property = matches!(Thrown::from_error(error), Some(Thrown::InvalidVariable(_)));
             return (is_about_property && thrower.ends_with("/internal/properties.pkl"))
                 .then(|| Self { found, source_map: SourceMap::default() });
         };

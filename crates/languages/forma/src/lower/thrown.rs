@@ -13,7 +13,7 @@ const ABOUT_VARIABLES: [&str; 2] = ["/internal/properties.pkl", "/internal/stand
 pub(crate) enum Thrown<'e> {
     /// The variable of this name has an invalid declaration or value.
     InvalidVariable(&'e str),
-    /// The type of the secret variable of this name accepts no stand-in.
+    /// The type of the secret variable of this name accepts no dummy value.
     UnprotectableVariable(&'e str),
     /// A secret that a lookup has withheld is used.
     WithheldSecret,
@@ -21,7 +21,7 @@ pub(crate) enum Thrown<'e> {
 
 impl<'e> Thrown<'e> {
     /// Recognises an error by the module that threw it and by its message; `None` for any other error.
-    pub(crate) fn of(error: &'e DetailedError) -> Option<Self> {
+    pub(crate) fn from_error(error: &'e DetailedError) -> Option<Self> {
         if error.code != ErrorCode::Thrown {
             return None;
         }

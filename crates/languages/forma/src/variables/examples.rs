@@ -1,11 +1,11 @@
-//! Stand-ins for the variables that have no value, and the diagnostics that hold whatever the real values are.
+//! Dummy values for the variables that have no value, and the diagnostics that hold whatever the real values are.
 
 use crate::lower::conditional_names;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, Severity, SourceMap};
 use pkl_core::{Evaluator, ModuleSource, from_tree};
 use std::collections::BTreeMap;
 
-/// The text of a stand-in for each variable without a value, by its flag. One whose type accepts none is left out.
+/// The text of a dummy value for each variable without a value, by its flag. One whose type accepts none is left out.
 pub fn examples(evaluator: &Evaluator, module: &ModuleSource) -> BTreeMap<String, String> {
     example_texts(evaluator, module, "exampleTexts")
 }
@@ -24,7 +24,7 @@ fn example_texts(evaluator: &Evaluator, module: &ModuleSource, member: &str) -> 
     found.ok().flatten().unwrap_or_default()
 }
 
-/// Whether a diagnostic of an evaluation with stand-ins is about the code, so that the real values would not cure it.
+/// Whether a diagnostic of an evaluation with dummy values is about the code, so that the real values would not cure it.
 pub fn holds_for_any_value(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
     use DiagnosticDetail as Detail;
     use ErrorCode as Code;
@@ -33,7 +33,7 @@ pub fn holds_for_any_value(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
         return matches!(diagnostic.code, Code::UnknownKey | Code::MisplacedExpression);
     }
     let code = code_at(diagnostic, map).unwrap_or_default();
-    // A stand-in may match none of the conditions under which a property is set.
+    // A dummy value may match none of the conditions under which a property is set.
     let is_conditional =
         |name: &str| map.files.iter().any(|file| conditional_names(&file.text).iter().any(|set| set == name));
     match (diagnostic.code, &diagnostic.detail) {

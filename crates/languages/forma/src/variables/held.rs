@@ -1,11 +1,11 @@
 //! Keeps secret variables out of the settings that say which source to render, such as a chart's URL.
 //!
 //! Rendering a source passes those settings to programs and writes them to the lock file. So they are first compared
-//! with an evaluation that has stand-ins for the secrets.
+//! with an evaluation that has dummy values for the secrets.
 
 use super::replay::Shared;
 use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path};
-use formwork_forma_model::expansion::{Expander, Expansion, SourceCall, Surroundings};
+use formwork_forma_model::expansion::{Expander, Expansion, ExpansionContext, SourceCall};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(super) struct Holding<'a> {
 #[derive(Default)]
 struct Held {
     real: BTreeMap<String, Settings>,
-    with_stand_ins: BTreeMap<String, Settings>,
+    with_dummy_values: BTreeMap<String, Settings>,
     is_released: bool,
 }
 
@@ -40,13 +40,13 @@ impl<'a> Holding<'a> {
         Self { expander, record, held: Mutex::default() }
     }
 
-    /// Whether a source has been held back, and not yet been seen with stand-ins.
-    pub(super) fn awaits_stand_ins(&self) -> bool {
+    /// Whether a source has been held back, and not yet been seen with dummy values.
+    pub(super) fn awaits_dummy_values(&self) -> bool {
         let held = self.held.lock();
-        held.real.keys().any(|label| !held.with_stand_ins.contains_key(label))
+        held.real.keys().any(|label| !held.with_dummy_values.contains_key(label))
     }
 
-    /// From now on a source is expanded, unless a setting was not the same with stand-ins.
+    /// From now on a source is expanded, unless a setting was not the same with dummy values.
     pub(super) fn release(&self) {
         self.held.lock().is_released = true;
     }
@@ -55,7 +55,7 @@ impl<'a> Holding<'a> {
 impl Held {
     /// The errors for the settings of a source that depend on a secret variable.
     fn errors(&self, label: &str) -> Vec<Diagnostic> {
-        let other = self.with_stand_ins.get(label).map(|settings| &settings.texts);
+        let other = self.with_dummy_values.get(label).map(|settings| &settings.texts);
         let real = self.real.get(label).into_iter().flat_map(|settings| &settings.texts);
         let error = |name: &Arc<str>| {
             let message = format!("`{name}` depends on a secret variable, but is used in the clear");
@@ -67,11 +67,11 @@ impl Held {
             .collect()
     }
 
-    /// The parts of a source's settings that depend on a secret variable. If stand-ins broke the forma, that may be all.
+    /// The parts of a source's settings that depend on a secret variable. If dummy values broke the forma, that may be all.
     fn secret_settings(&self, label: &str) -> Vec<Path> {
         let mut paths = Vec::new();
         if let Some(real) = self.real.get(label) {
-            let other = self.with_stand_ins.get(label).map_or(&Json::Null, |settings| &settings.plain);
+            let other = self.with_dummy_values.get(label).map_or(&Json::Null, |settings| &settings.plain);
             add_differences(&real.plain, other, &Path::root(), &mut paths);
         }
         paths
@@ -114,14 +114,14 @@ impl Expander for Holding<'_> {
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         let (has_secrets, is_real) = {
             let record = self.record.lock();
-            (record.has_secrets, record.stand_in.is_none())
+            (record.has_secrets, record.dummy_value.is_none())
         };
         let mut held = self.held.lock();
         if has_secrets && !held.is_released {
             let settings = call.settings.members().unwrap_or_default().into_iter();
             let texts =
                 settings.filter_map(|(name, value)| Some((name, value.as_plain()?.as_str()?.to_owned())));
-            let seen = if is_real { &mut held.real } else { &mut held.with_stand_ins };
+            let seen = if is_real { &mut held.real } else { &mut held.with_dummy_values };
             seen.insert(
                 call.label.to_owned(),
                 Settings { texts: texts.collect(), plain: without_leaves(call.settings) },
@@ -132,8 +132,9 @@ impl Expander for Holding<'_> {
         let secret_settings = held.secret_settings(call.label);
         drop(held);
         if found.is_empty() {
-            let surroundings = Surroundings { secret_settings: &secret_settings, ..call.surroundings };
-            self.expander.expand(&SourceCall { surroundings, ..*call })
+            let expansion_context =
+                ExpansionContext { secret_settings: &secret_settings, ..call.expansion_context };
+            self.expander.expand(&SourceCall { expansion_context, ..*call })
         } else {
             Expansion { found, ..Expansion::default() }
         }

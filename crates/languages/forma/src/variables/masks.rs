@@ -1,6 +1,6 @@
 //! Masks the parts of errors, warnings and traces that depend on secret variables.
 //!
-//! A word is shown only if the evaluation with stand-ins has it too.
+//! A word is shown only if the evaluation with dummy values has it too.
 
 use crate::detail_of;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path};
@@ -18,7 +18,7 @@ const PIECE: usize = 8;
 
 /// The masks of one evaluation.
 pub(super) struct Masks<'s> {
-    /// A stand-in may keep a part of its secret to satisfy a constraint, so the secrets are searched for as well.
+    /// A dummy value may keep a part of its secret to satisfy a constraint, so the secrets are searched for as well.
     pieces: HashSet<&'s [u8]>,
 }
 
@@ -47,7 +47,7 @@ impl<'s> Masks<'s> {
         own.iter().zip(others).map(|(line, other)| self.text(line, other)).collect::<Vec<_>>().join("\n")
     }
 
-    /// An error's message. `other` is that of the same error with stand-ins, if they cause it too.
+    /// An error's message. `other` is that of the same error with dummy values, if they cause it too.
     fn message(&self, message: &str, detail: Option<&DiagnosticDetail>, other: Option<&str>) -> String {
         match other {
             Some(other) => self.text(message, other),
@@ -57,12 +57,12 @@ impl<'s> Masks<'s> {
         }
     }
 
-    /// A hint, which is shown only if the error with stand-ins has one too.
+    /// A hint, which is shown only if the error with dummy values has one too.
     fn hint(&self, hint: Option<&str>, other: Option<&str>) -> Option<String> {
         Some(self.text(hint?, other?))
     }
 
-    /// Masks the error that has ended an evaluation. `other` is the same error with stand-ins.
+    /// Masks the error that has ended an evaluation. `other` is the same error with dummy values.
     pub(super) fn mask_error(&self, error: &mut DetailedError, other: Option<&DetailedError>) {
         let message = self.message(
             &error.message,
@@ -79,7 +79,7 @@ impl<'s> Masks<'s> {
         error.advice = self.hint(error.advice.as_deref(), other.and_then(|other| other.advice.as_deref()));
     }
 
-    /// Masks each diagnostic by comparing it with its counterpart in `others`, the evaluation with stand-ins.
+    /// Masks each diagnostic by comparing it with its counterpart in `others`, the evaluation with dummy values.
     pub(super) fn diagnostics(&self, found: &Diagnostics, others: &Diagnostics) -> Diagnostics {
         let mut masked = Diagnostics::default();
         masked.extend(found.iter().map(|diagnostic| {
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_secret_that_its_stand_in_kept_is_masked() {
+    fn a_part_of_a_secret_that_its_dummy_value_kept_is_masked() {
         let secrets = ["correct horse battery stäple".to_owned()];
         let cut = "Value: \"correct horse battery stä...";
         assert_eq!(Masks::new(&secrets).text(cut, cut), "Value: \"(secret)...");

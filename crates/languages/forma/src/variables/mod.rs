@@ -2,7 +2,7 @@
 //!
 //! # Terms
 //!
-//! - A *stand-in* is a dummy value for a secret variable or, in an editor, for one that has no value.
+//! - A *dummy value* is a dummy value for a secret variable or, in an editor, for one that has no value.
 
 mod examples;
 mod findings;

@@ -1,14 +1,14 @@
-//! Replays the reads of the real evaluation in one with stand-ins, so that only the secrets differ.
+//! Replays the reads of the real evaluation in one with dummy values, so that only the secrets differ.
 
 use parking_lot::{Mutex, MutexGuard};
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The property that `@formae` reads when it meets a secret variable. Its value is the first stand-in to try.
-const STAND_INS: &str = "prop:$standIns";
+/// The property that `@formae` reads when it meets a secret variable. Its value is the first dummy value to try.
+const DUMMY_VALUES: &str = "prop:$standIns";
 
-/// The schemes whose reads have no effect outside this machine. Only these are read with a stand-in in the URI.
+/// The schemes whose reads have no effect outside this machine. Only these are read with a dummy value in the URI.
 const LOCAL: [&str; 8] =
     ["prop", "env", "file", "libext", "tfvars", "modulepath", "package", "projectpackage"];
 
@@ -21,8 +21,8 @@ pub(super) struct Record {
     pub(super) is_active: bool,
     /// Whether a secret variable has been met.
     pub(super) has_secrets: bool,
-    /// The first stand-in to try, during an evaluation with stand-ins.
-    pub(super) stand_in: Option<u8>,
+    /// The first dummy value to try, during an evaluation with dummy values.
+    pub(super) dummy_value: Option<u8>,
     /// The lines of `trace` since a secret variable was met.
     pub(super) traces: Vec<String>,
     /// For each URI, its answers, and how many of them have been repeated.
@@ -30,9 +30,9 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Begins an evaluation with stand-ins.
-    pub(super) fn rewind(&mut self, stand_in: u8) {
-        self.stand_in = Some(stand_in);
+    /// Begins an evaluation with dummy values.
+    pub(super) fn rewind(&mut self, dummy_value: u8) {
+        self.dummy_value = Some(dummy_value);
         self.traces.clear();
         self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
     }
@@ -70,19 +70,19 @@ impl ResourceReader for Replaying {
         self.reader.is_hierarchical()
     }
 
-    /// Records the answer during the real evaluation, and repeats it during one with stand-ins.
+    /// Records the answer during the real evaluation, and repeats it during one with dummy values.
     fn read(&self, uri: &str) -> ReadResult {
         let mut record = self.record.lock();
         let is_active = record.is_active;
-        let stand_in = record.stand_in;
+        let dummy_value = record.dummy_value;
         // A lookup's URI has its target's credentials, so its reader repeats the answers itself.
         let is_active = is_active && self.scheme() != "lookup";
-        if is_active && uri == STAND_INS {
-            // No value from the command line counts, so stand-ins are never applied.
+        if is_active && uri == DUMMY_VALUES {
+            // No value from the command line counts, so dummy values are never applied.
             record.has_secrets = true;
-            return Ok(stand_in.map(|first| Resource::Text(first.to_string().into())));
+            return Ok(dummy_value.map(|first| Resource::Text(first.to_string().into())));
         }
-        if is_active && stand_in.is_some() {
+        if is_active && dummy_value.is_some() {
             if let Some(answer) = record.repeat(uri) {
                 return answer;
             }
@@ -92,7 +92,7 @@ impl ResourceReader for Replaying {
         }
         drop(record);
         let answer = self.reader.read(uri);
-        if is_active && stand_in.is_none() {
+        if is_active && dummy_value.is_none() {
             self.record.lock().answers.entry(uri.to_owned()).or_default().0.push(answer.clone());
         }
         answer

@@ -1,7 +1,7 @@
 //! Evaluates a forma so that nothing that depends on a secret variable is shown or stored.
 //!
 //! In Pkl a secret is an ordinary value, so that constraints and functions work. To find what depends on it, the forma
-//! is evaluated again with a stand-in for each secret and the same answers to all reads. A value that differs becomes a
+//! is evaluated again with a dummy value for each secret and the same answers to all reads. A value that differs becomes a
 //! secret, a label that differs is an error, and a message that differs is masked.
 
 use super::findings::findings;
@@ -15,9 +15,9 @@ use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Path};
 use pkl_core::{DetailedError, Evaluator, EvaluatorBuilder, ModuleSource};
 use std::sync::Arc;
 
-/// The number of stand-ins that are tried if one breaks the forma. Each is more like the secret than the one before. The
+/// The number of dummy values that are tried if one breaks the forma. Each is more like the secret than the one before. The
 /// further ones of `@formae` keep so much of it that a part, such as a password in a document, would not be noticed.
-const STAND_INS: u8 = 3;
+const DUMMY_VALUES: u8 = 3;
 
 type EvaluationResult = Result<(Forma, Diagnostics), FormaError>;
 
@@ -74,11 +74,11 @@ impl Secrecy {
             &FormaRequest { expander: holding.as_ref().map(|holding| holding as &dyn Expander), ..*request };
         self.activate();
         let mut real = evaluate(evaluator, request);
-        // Sources such as charts were held back. See their settings with stand-ins, then evaluate again to expand them.
-        if let Some(holding) = holding.as_ref().filter(|holding| holding.awaits_stand_ins()) {
+        // Sources such as charts were held back. See their settings with dummy values, then evaluate again to expand them.
+        if let Some(holding) = holding.as_ref().filter(|holding| holding.awaits_dummy_values()) {
             repeating(&mut || {
-                for stand_in in (0..STAND_INS).take_while(|_| holding.awaits_stand_ins()) {
-                    self.record.lock().rewind(stand_in);
+                for dummy_value in (0..DUMMY_VALUES).take_while(|_| holding.awaits_dummy_values()) {
+                    self.record.lock().rewind(dummy_value);
                     drop(evaluate_partly(evaluator, request));
                 }
             });
@@ -89,14 +89,14 @@ impl Secrecy {
         if !self.record.lock().has_secrets || is_over_limit(&real) {
             return real;
         }
-        // Evaluate with stand-ins, and mark the values that differ.
+        // Evaluate with dummy values, and mark the values that differ.
         let traces = std::mem::take(&mut self.record.lock().traces);
         let forma = real.as_ref().ok().map(|(forma, _)| forma);
         let mut compared = (Err(FormaError::NotAForma), None);
         repeating(&mut || compared = self.compare(evaluator, request, forma));
         let (other, concealed) = compared;
         let other_traces = std::mem::take(&mut self.record.lock().traces);
-        self.record.lock().stand_in = None;
+        self.record.lock().dummy_value = None;
 
         // Fetching the secrets takes another evaluation, so skip it if there is no text to mask.
         let is_silent = traces.is_empty() && real.as_ref().is_ok_and(|(_, found)| found.iter().len() == 0);
@@ -152,15 +152,15 @@ impl Secrecy {
         }
         let mut other = Ok(String::new());
         repeating(&mut || {
-            for stand_in in 0..STAND_INS {
-                self.record.lock().rewind(stand_in);
+            for dummy_value in 0..DUMMY_VALUES {
+                self.record.lock().rewind(dummy_value);
                 other = expression_text(evaluator, module, expression);
                 if other.is_ok() == real.is_ok() {
                     break;
                 }
             }
         });
-        self.record.lock().stand_in = None;
+        self.record.lock().dummy_value = None;
         let secrets = findings(evaluator, module).secrets;
         let masks = Masks::new(&secrets);
         match real {
@@ -184,7 +184,7 @@ impl Secrecy {
         Masks::new(&secrets).text(&text, &text)
     }
 
-    /// Evaluates with stand-ins. Returns that outcome, and `real` with its secrets marked, if both have a forma. A stand-in
+    /// Evaluates with dummy values. Returns that outcome, and `real` with its secrets marked, if both have a forma. A dummy value
     /// that breaks the forma, as by a constraint of a schema, is followed by one that is more like the secret.
     fn compare(
         &self,
@@ -192,15 +192,16 @@ impl Secrecy {
         request: &FormaRequest<'_>,
         real: Option<&Forma>,
     ) -> (EvaluationResult, Option<Result<Forma, Vec<Diagnostic>>>) {
-        let mut stand_in = 0;
+        let mut dummy_value = 0;
         loop {
-            self.record.lock().rewind(stand_in);
+            self.record.lock().rewind(dummy_value);
             let other = evaluate_partly(evaluator, request);
             let both = real.zip(other.as_ref().ok());
             let concealed = both.map(|(real, (other, _))| real.with_secrets_unlike(other));
             let is_broken = other.as_ref().map_or(!is_over_limit(&other), |(_, found)| found.has_errors());
-            stand_in += 1;
-            if real.is_none() || matches!(concealed, Some(Ok(_))) || !is_broken || stand_in == STAND_INS {
+            dummy_value += 1;
+            if real.is_none() || matches!(concealed, Some(Ok(_))) || !is_broken || dummy_value == DUMMY_VALUES
+            {
                 return (other, concealed);
             }
         }
@@ -230,17 +231,17 @@ fn is_over_limit(outcome: &EvaluationResult) -> bool {
 
 /// The sources of a forma whose secrets could not be marked.
 fn shown_sources(forma: &Forma) -> formwork_core_model::SourceMap {
-    formwork_forma_model::conceal::concealed(forma.drawable())
+    formwork_forma_model::conceal::concealed(forma.redacted_source())
 }
 
-/// The error for a forma that cannot be evaluated with any stand-in. The message of `cause` may quote one.
+/// The error for a forma that cannot be evaluated with any dummy value. The message of `cause` may quote one.
 fn untraceable(cause: Option<&FormaError>) -> Diagnostic {
     let message = "The forma can be evaluated only with the real values of its secret variables, so they cannot be protected";
     let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
         .hint("use a secret only in the values of properties, not in a `for`, a `when` or a lookup");
     match cause {
         Some(FormaError::Evaluate(cause))
-            if matches!(Thrown::of(cause), Some(Thrown::UnprotectableVariable(_))) =>
+            if matches!(Thrown::from_error(cause), Some(Thrown::UnprotectableVariable(_))) =>
         {
             Diagnostic { message: cause.message.clone(), detail: crate::detail_of(cause), ..error }
                 .hint("loosen its constraint, or remove `@Sensitive`")

@@ -45,7 +45,7 @@ fn evaluated(module: &ModuleSource, given: &[(&str, &str)]) -> (Option<Forma>, S
         Ok((forma, warnings)) => {
             let said = warnings
                 .iter()
-                .map(|warning| render_human(warning, &forma.drawable(), Color::Never))
+                .map(|warning| render_human(warning, &forma.redacted_source(), Color::Never))
                 .collect();
             (Some(forma), said)
         }
@@ -215,7 +215,7 @@ fn a_part_of_a_secret_is_secret_unless_a_constraint_demands_it() {
     let document = shown(&url, &[("pw", "db://me:canary@example.com/app")]);
     assert_eq!(document["Resources"][0]["Properties"]["note"]["$value"], "(secret)");
 
-    // Only a stand-in that keeps the password would pass this condition.
+    // Only a dummy value that keeps the password would pass this condition.
     let items = format!(
         "when (properties.pw.split(\"key=c\")[1] != \"\") {{ {} }}",
         vpc("note = properties.pw.take(10)")

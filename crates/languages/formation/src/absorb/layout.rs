@@ -25,7 +25,7 @@ pub(super) enum Shape {
 
 impl Layout {
     /// The layout of a whole document.
-    pub(super) fn of(text: &str, root: &SourceNode) -> Self {
+    pub(super) fn from_text(text: &str, root: &SourceNode) -> Self {
         Self::after(text, root.span.start as usize, root)
     }
 

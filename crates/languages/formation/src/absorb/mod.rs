@@ -26,7 +26,7 @@ pub fn absorb<'d>(
     let document = parse(name, text.as_bytes(), &Limits::default())?;
     // Spans begin after a byte order mark.
     let unmarked = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let layout = Layout::of(unmarked, &document.source.root);
+    let layout = Layout::from_text(unmarked, &document.source.root);
     let template = Template { writer: Writer::new(unmarked), layout, document };
     let mut absorbed = formwork_absorb::absorb(&template, drifted, guard);
     // Restore the byte order mark.
@@ -43,7 +43,7 @@ pub fn absorb<'d>(
 /// The text is invalid, or does not spell out a value that is amended.
 pub fn data_edits(text: &str, amendments: &[Amendment]) -> Result<Vec<Edit>, Obstacle> {
     let document = parse("", text.as_bytes(), &Limits::default()).map_err(|_| Obstacle::Invalid)?;
-    within(&Writer::new(text), amendments, &Path::root(), &Layout::of(text, &document.source.root))
+    within(&Writer::new(text), amendments, &Path::root(), &Layout::from_text(text, &document.source.root))
 }
 
 /// The edits within the collection at a path.
@@ -223,7 +223,7 @@ fn names(form: Form<'_>) -> Vec<&str> {
 
 /// The expressions in a value, with their paths.
 fn expressions<'v>(value: &'v Json, path: &Path) -> Vec<(Path, Form<'v>)> {
-    match (Form::of(value), value) {
+    match (Form::from_value(value), value) {
         (Form::Data, Json::Object(members)) => {
             members.iter().flat_map(|(key, member)| expressions(member, &path.key(key.as_str()))).collect()
         }

@@ -19,7 +19,7 @@ impl Checker<'_> {
             let mut path = path.clone();
             path.push(Segment::Key(name.to_arc()));
             self.check_chosen_name("an output", &name, item, &path);
-            if let Form::RefAttr(text) = Form::of(item.value) {
+            if let Form::RefAttr(text) = Form::from_value(item.value) {
                 let span = item.get("ref_attr").map_or(item.span(), Item::span);
                 self.ref_attr(text, span, path, labels);
             } else {
@@ -34,7 +34,7 @@ impl Checker<'_> {
         if !section.value.is_object() {
             return self.error(section.span(), ErrorCode::WrongType, path, "`metadata` must be an object");
         }
-        Walk::new(&mut self.names(labels, path.clone()), &path).bag(section);
+        Walk::new(&mut self.names(labels, path.clone()), &path).properties(section);
     }
 
     /// Checks `Logical.attribute`, split at the first dot.

@@ -125,7 +125,7 @@ impl Checker<'_> {
         }
         let names = self.types.names();
         let type_name = TypeName::from(name.as_str());
-        let diagnostic = match UnknownType::of(&type_name, &names) {
+        let diagnostic = match UnknownType::new(&type_name, &names) {
             // All types of a plugin that is not there are one mistake.
             UnknownType::NoPlugin(namespace) if !self.missed.insert(namespace.to_owned()) => return None,
             UnknownType::Unsupported(known) => {
@@ -172,7 +172,7 @@ impl Checker<'_> {
         // An unknown type of a plugin is reported already, so its `ref_attr`s are not reported as well.
         names.takes_attributes =
             info.map_or(is_unknown_plugin_type, |info| info.rules.target_namespace().is_some());
-        let value = Walk::new(&mut names, &path).bag(declared);
+        let value = Walk::new(&mut names, &path).properties(declared);
         let edges = names.edges;
         let parametrised = names.parametrised;
         if let Some(info) = info {

@@ -9,7 +9,7 @@ use formwork_formation::{Checked, Limits, LowerRequest, check, lower, parse};
 fn catalog() -> TestCatalog {
     let text = || PropertySchema::new(Kind::String, "");
     let config = PropertySchema::new(Kind::Object, "");
-    TestCatalog::of(vec![
+    TestCatalog::from_types(vec![
         TestType::new("agent", vec![("name", text())]),
         TestType::new("target", vec![("namespace", text().required()), ("config", config)]),
         TestType::new("SQL::Server::Database", vec![("name", text())]).at("SQL"),

@@ -80,7 +80,7 @@ impl Decision {
             && let Some(record) = runtime.find(project, "tool", id).await?
         {
             let destination = self.approval.system_part::<Waiting>()?.destination;
-            let found = Tool::of(runtime, &record)?;
+            let found = Tool::from_record(runtime, &record)?;
             // An `approval` node only shows a call, and so has no destination.
             if destination.is_some() {
                 found.ensure_same_destination(runtime, project, destination.as_deref()).await?;

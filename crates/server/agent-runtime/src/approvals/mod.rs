@@ -34,7 +34,7 @@ fn is_due(approval: &Record, now: Timestamp) -> bool {
 async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
     // Events of the expiry count as caused by the event triggers that led to the approval.
     let causes = approval.system_part::<Waiting>()?.causes;
-    let decision = Decision { approval, resolution: Resolution::of(Status::Expired), permit: None };
+    let decision = Decision { approval, resolution: Resolution::from_status(Status::Expired), permit: None };
     crate::causes::scope(causes, decision.store(runtime)).await
 }
 
@@ -47,7 +47,7 @@ pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
         if page.is_empty() {
             return Ok(());
         }
-        for approval in page.into_iter().filter_map(Record::of).collect::<Vec<_>>() {
+        for approval in page.into_iter().filter_map(Record::from_object).collect::<Vec<_>>() {
             // An expired approval drops out of the query, so the offset moves only past those that stay. Expiring fails
             // if another process has decided first.
             let waits = !is_due(&approval, now) || restored::is_marked(&approval);
@@ -108,7 +108,8 @@ async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Res
     if is_due(&approval, runtime.now()) {
         return Err(decision::expired(&expire(runtime, approval).await?));
     }
-    let resolution = Resolution { resolved_by: Some(caller.actor().clone()), ..Resolution::of(status) };
+    let resolution =
+        Resolution { resolved_by: Some(caller.actor().clone()), ..Resolution::from_status(status) };
     Ok(Decision { approval, resolution, permit: Some(permit) })
 }
 

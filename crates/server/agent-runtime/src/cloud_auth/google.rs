@@ -34,7 +34,7 @@ struct Cache(Mutex<Cached>);
 
 impl Cache {
     /// Locks the runtime's token cache.
-    fn of(runtime: &Runtime) -> MutexGuard<'_, Cached> {
+    fn lock(runtime: &Runtime) -> MutexGuard<'_, Cached> {
         runtime.state::<Self>().0.lock()
     }
 }
@@ -86,7 +86,7 @@ impl ServiceAccount {
         let now = runtime.now();
         let copy = |token: &Secret<String>| Secret::new(token.expose().clone());
         let cached =
-            Cache::of(runtime).get(&key).filter(|(_, until)| now < *until).map(|(token, _)| copy(token));
+            Cache::lock(runtime).get(&key).filter(|(_, until)| now < *until).map(|(token, _)| copy(token));
         let token = if let Some(token) = cached {
             token
         } else {
@@ -97,7 +97,7 @@ impl ServiceAccount {
                 .unwrap_or(MAX_LIFETIME_SECONDS)
                 .min(MAX_LIFETIME_SECONDS)
                 .saturating_sub(RENEWAL_MARGIN_SECONDS);
-            let mut cache = Cache::of(runtime);
+            let mut cache = Cache::lock(runtime);
             // Evict expired tokens. If the cache is still full, the new token is used without being cached.
             cache.retain(|_, (_, until)| now < *until);
             if cache.len() < MOST_CACHED {

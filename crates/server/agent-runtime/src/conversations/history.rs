@@ -124,7 +124,7 @@ async fn turns(
     let mut turns = Vec::new();
     let mut names = HashMap::new();
     let mut messages = Vec::new();
-    for message in page.items.into_iter().filter_map(Record::of) {
+    for message in page.items.into_iter().filter_map(Record::from_object) {
         messages.push((message.system_part::<MessageMetadata>()?, message));
     }
     let mut replied = HashSet::new();
@@ -167,7 +167,7 @@ async fn turns(
             continue;
         };
         if !names.contains_key(&id) {
-            let found = runtime.reader.object(&id).await?.and_then(Record::of);
+            let found = runtime.reader.object(&id).await?.and_then(Record::from_object);
             let name = found.as_ref().and_then(|speaker| speaker.text("name")).unwrap_or("participant");
             names.insert(id.clone(), name.to_owned());
         }
@@ -204,8 +204,8 @@ async fn update_pending_result(
     if let Some(id) = follow_up_generation_id {
         let follow_up =
             if replied.contains(&id) { None } else { runtime.find(project, "generation", &id).await? };
-        let has_failed =
-            follow_up.is_some_and(|record| Origin::of(&record).is_ok_and(|origin| origin.has_failed()));
+        let has_failed = follow_up
+            .is_some_and(|record| Origin::from_generation(&record).is_ok_and(|origin| origin.has_failed()));
         if !has_failed {
             return Ok(());
         }

@@ -66,7 +66,7 @@ enum Delivery {
 impl Delivery {
     /// Chooses the delivery from the request. A call from a built-in tool always waits. `accepted` is the body of a
     /// 202.
-    fn of(call: &Call, body: &Body, accepted: Json) -> Result<Self> {
+    fn new(call: &Call, body: &Body, accepted: Json) -> Result<Self> {
         Ok(match (body.stream, call.flag("wait")? || call.is_from_tool()) {
             (true, _) => Self::Stream,
             (_, true) => Self::Wait,
@@ -141,7 +141,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     crate::tool_context::refuse_reserved(&body.tool_context)?;
     caller.add_tool_context(&body.tool_context)?;
     let delivery =
-        Delivery::of(&call, &body, json!({ "status": "accepted", "conversation_id": conversation.id }))?;
+        Delivery::new(&call, &body, json!({ "status": "accepted", "conversation_id": conversation.id }))?;
     let actor = history::Actor::load(&runtime, &conversation.project, actor_id.as_deref()).await?;
     let request = Request {
         messages: history::read(&runtime, &caller, &agent, &conversation.id, history::Speakers::Named)

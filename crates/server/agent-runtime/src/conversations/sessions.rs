@@ -37,7 +37,7 @@ struct Session {
 
 impl Session {
     /// Decrypts and parses a session's properties.
-    fn of(runtime: &Runtime, record: &Record) -> Result<Secret<Self>> {
+    fn from_record(runtime: &Runtime, record: &Record) -> Result<Secret<Self>> {
         record.parse(runtime.open(record)?.expose()).map(Secret::new)
     }
 }
@@ -94,7 +94,7 @@ async fn reply(
     delivery: Delivery,
 ) -> Result<Reply> {
     ensure_session_open(session, runtime.now())?;
-    let opened = Session::of(runtime, session)?;
+    let opened = Session::from_record(runtime, session)?;
     let agent = runtime.get(&session.project, "agent", &opened.expose().agent_id).await?;
     let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
     let SessionState { conversation_id, generation_id, .. } = session.system_part()?;
@@ -150,7 +150,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let permit = runtime.authorise(&caller, SEND, &session).await?;
     let body: Body = call.body()?;
     caller.add_tool_context(&body.tool_context)?;
-    let delivery = Delivery::of(&call, &body, json!({ "status": "accepted", "session_id": session.id }))?;
+    let delivery = Delivery::new(&call, &body, json!({ "status": "accepted", "session_id": session.id }))?;
     let request = Request { model: body.model, permit: Some(permit), ..Request::default() };
     reply(&runtime, &caller, &session, request, delivery).await
 }
@@ -175,12 +175,14 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         origin.session_id.as_ref() == Some(&session.id) && origin.initiator_generation_id.is_some()
     };
     let paused = runtime.find(&session.project, "generation", &id).await?;
-    let Some(paused) = paused.filter(|paused| is_expected || Origin::of(paused).is_ok_and(follows)) else {
+    let Some(paused) =
+        paused.filter(|paused| is_expected || Origin::from_generation(paused).is_ok_and(follows))
+    else {
         let message = format!("Generation '{id}' is not the latest one of session '{}'.", session.id);
         return Err(Error::wire(ErrorCode::ResourceNotFound, message));
     };
     let (caller, _) =
-        in_session(&runtime, &caller, &session, Session::of(&runtime, &session)?.expose()).await?;
+        in_session(&runtime, &caller, &session, Session::from_record(&runtime, &session)?.expose()).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;
     let started = generation::resume(&runtime, &caller, &paused, &tool_outputs).await?;
     Delivery::Wait.run(&runtime, started, answer).await
@@ -189,7 +191,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 /// Stores a message, and starts the reply if the session has `auto_generate`.
 async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
-    let session = runtime.reader.object(call.id(0)).await?.and_then(Record::of);
+    let session = runtime.reader.object(call.id(0)).await?.and_then(Record::from_object);
     let Some(session) =
         session.filter(|record| record.type_name == "session" && caller.sees(&record.project))
     else {

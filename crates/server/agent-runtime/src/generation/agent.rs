@@ -128,7 +128,7 @@ pub(super) struct Agent {
 }
 
 impl Agent {
-    pub(super) fn of(record: &Record, opened: Secret<Json>) -> Result<Self> {
+    pub(super) fn from_record(record: &Record, opened: Secret<Json>) -> Result<Self> {
         Ok(Self { properties: Secret::new(record.parse(opened.expose())?), opened })
     }
 

@@ -71,7 +71,7 @@ impl Run {
                     warnings.push(gone("tool", id));
                     continue;
                 };
-                Tool::of(runtime, &record)?
+                Tool::from_record(runtime, &record)?
             } else {
                 let id = self.state.settings.attribution.agent_id.as_deref().unwrap_or_default();
                 let agent = runtime.get(project, "agent", id).await?;

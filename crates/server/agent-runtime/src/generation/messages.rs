@@ -65,7 +65,7 @@ enum Source {
 
 impl Part {
     /// Parses one part. A plain string, or an object with `text`, is a text part even without a `type`.
-    fn of(part: &Json) -> Option<Self> {
+    fn from_json(part: &Json) -> Option<Self> {
         let text = part.as_str().or_else(|| part.get("text")?.as_str());
         text.map(|text| Self::Text { text: text.to_owned() }).or_else(|| Self::deserialize(part).ok())
     }
@@ -80,7 +80,7 @@ fn parse(index: usize, message: &Json) -> Result<(Role, Vec<Part>)> {
         return Err(Error::wire(ErrorCode::SystemMessageNotAllowed, problem));
     }
     let parts = content.as_array().map_or(std::slice::from_ref(&content), Vec::as_slice);
-    let parts: Vec<Part> = parts.iter().map(Part::of).collect::<Option<_>>().ok_or_else(|| {
+    let parts: Vec<Part> = parts.iter().map(Part::from_json).collect::<Option<_>>().ok_or_else(|| {
         Error::invalid(format!(
             "`messages[{index}].content` must be a string, a part or a list of parts. A part is `{{type: text, text}}`, \
              `{{type: image, image or file_id}}`, `{{type: document, document_id}}` or `{{type: tool_output, tool_id}}`"
@@ -154,7 +154,7 @@ impl Reader<'_> {
                         // The file must be in this project. The download checks the caller's permission.
                         self.runtime.get(self.project, "file", id).await?;
                         let resources = self.runtime.control.resources();
-                        Image::of(&resources.download_file(&self.caller.principal, id).await?.bytes)
+                        Image::from_bytes(&resources.download_file(&self.caller.principal, id).await?.bytes)
                     }
                     _ => Err("needs either its data or URL, or a `file_id`"),
                 };

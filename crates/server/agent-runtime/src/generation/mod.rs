@@ -88,7 +88,7 @@ pub struct Started {
 }
 
 impl Started {
-    fn of(run: Run) -> Self {
+    fn from_run(run: Run) -> Self {
         let generation_id = run.state.generation_id.clone();
         let trace_id = run.state.trace_id.clone();
         Self { generation_id, trace_id, run: Box::new(run) }
@@ -163,7 +163,7 @@ fn last_frames(ended: Result<Outcome>) -> Vec<String> {
 /// Resolves the models that a generation calls: the agent's, or the one that the request names.
 async fn models_of(runtime: &Runtime, agent: &Agent, settings: &Settings) -> Result<Models> {
     let binding = agent.binding(settings.model.as_ref());
-    Models::of(runtime, &settings.attribution.caller.project, &binding).await
+    Models::from_binding(runtime, &settings.attribution.caller.project, &binding).await
 }
 
 /// Validates a request for a new generation. Returns its loop and its initial records, without writing them.
@@ -188,7 +188,7 @@ async fn prepare(
         Some(version) => runtime.open_version(record, version).await?,
         None => runtime.open(record)?,
     };
-    let agent = Agent::of(record, opened)?;
+    let agent = Agent::from_record(record, opened)?;
     let schema = request.output_schema.as_ref().or(agent.properties().output_schema.as_ref());
     if let Some(schema) = schema.filter(|schema| !schema.is_null()) {
         answer::read_schema(schema)?;
@@ -282,7 +282,7 @@ pub async fn begin(
         opening.write(tx, true)
     });
     opened.await?;
-    Ok(Started::of(run))
+    Ok(Started::from_run(run))
 }
 
 /// [`begin`], then [`Started::run`].
@@ -303,7 +303,7 @@ pub async fn resume(
     generation: &Record,
     tool_outputs: &Json,
 ) -> Result<Started> {
-    let sealed = Origin::of(generation)?.paused.ok_or_else(|| store::not_paused(generation))?;
+    let sealed = Origin::from_generation(generation)?.paused.ok_or_else(|| store::not_paused(generation))?;
     let mut state: state::State = serde_json::from_value(runtime.unseal(&generation.id, &sealed)?)
         .map_err(|_| Error::internal("the state of a paused generation cannot be read"))?;
     let submitted = messages::read_outputs(tool_outputs, &state.unanswered())?;
@@ -327,7 +327,7 @@ pub async fn resume(
     let agent_id = state.settings.attribution.agent_id.as_deref().unwrap_or_default();
     let record = runtime.get(&generation.project, "agent", agent_id).await?;
     // Continue with the version that started the generation, even if the agent has changed since.
-    let agent = Agent::of(&record, runtime.open_version(&record, state.agent_version).await?)?;
+    let agent = Agent::from_record(&record, runtime.open_version(&record, state.agent_version).await?)?;
     let models = models_of(runtime, &agent, &state.settings).await?;
     usage::admit(runtime, &state.settings.attribution).await?;
     let run = Run { submitted, ..run_of(runtime, caller, agent, models, state)? };
@@ -338,7 +338,7 @@ pub async fn resume(
         unfinished.map_or(Ok(()), |unfinished| unfinished.write(tx))
     });
     reopened.await?;
-    Ok(Started::of(run))
+    Ok(Started::from_run(run))
 }
 
 /// The decision on a call that waited for an approval.
@@ -406,7 +406,7 @@ pub(crate) async fn follow_up(
     let id = run.state.generation_id.clone();
     // `false`: a follow-up does not replace the generation whose reply the session expects.
     let settled = runtime.write(move |tx| opening.write(tx, false).and_then(|()| settle(tx, &id))).await?;
-    Started::of(run).detach();
+    Started::from_run(run).detach();
     Ok(settled)
 }
 

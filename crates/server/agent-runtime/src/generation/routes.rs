@@ -176,11 +176,13 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
     let generation = runtime.find(&agent.project, store::GENERATION, call.id(1)).await?;
-    let generation = generation
-        .filter(|generation| Origin::of(generation).is_ok_and(|origin| origin.agent_id == agent.id));
+    let generation = generation.filter(|generation| {
+        Origin::from_generation(generation).is_ok_and(|origin| origin.agent_id == agent.id)
+    });
     let generation = generation.ok_or_else(|| Error::not_found(store::GENERATION, call.id(1)))?;
     // A generation that a session started must be resumed through the session's route. A follow-up may use either.
-    if let Origin { session_id: Some(session), initiator_generation_id: None, .. } = Origin::of(&generation)?
+    if let Origin { session_id: Some(session), initiator_generation_id: None, .. } =
+        Origin::from_generation(&generation)?
     {
         let message =
             format!("The generation belongs to session '{session}'. Use `submit-session-tool-outputs`.");

@@ -52,7 +52,7 @@ impl Origin {
     }
 
     /// Reads the fields from both the properties and the `system` part of a generation.
-    pub(crate) fn of(generation: &Record) -> Result<Self> {
+    pub(crate) fn from_generation(generation: &Record) -> Result<Self> {
         let Self { session_id, paused, .. } = generation.system_part()?;
         Ok(Self { session_id, paused, ..generation.properties()? })
     }
@@ -266,8 +266,8 @@ impl Closing {
 /// Marks a paused generation as running. Of two concurrent requests, the second fails, as the paused state has changed.
 pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
     let current = tx.get(&generation.project, GENERATION, &generation.id)?;
-    let Origin { paused, session_id, .. } = Origin::of(&current)?;
-    if paused != Origin::of(generation)?.paused {
+    let Origin { paused, session_id, .. } = Origin::from_generation(&current)?;
+    if paused != Origin::from_generation(generation)?.paused {
         return Err(not_paused(&current));
     }
     tx.rewrite(&current, |properties, system| {
@@ -286,7 +286,7 @@ pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
 /// The error for tool outputs that are submitted to a generation which is not waiting for them.
 pub(super) fn not_paused(generation: &Record) -> Error {
     let message = format!("Generation '{}' is not waiting for tool outputs.", generation.id);
-    let status = Origin::of(generation).ok().map(|origin| origin.status);
+    let status = Origin::from_generation(generation).ok().map(|origin| origin.status);
     Error::new(Code::GenerationNotAwaitingOutputs, message).with("status", json!(status))
 }
 
@@ -310,7 +310,7 @@ pub(super) async fn keep_alive(runtime: &Runtime, project: &ProjectId, id: &str)
 pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -> Result<()> {
     let running = runtime.reader.objects(&marked(GENERATION, RUNNING, 200)).await?.items;
     let silent = running.into_iter().filter(|object| now.since(object.updated_at) > ABANDONED_AFTER_MS);
-    for seen in silent.filter_map(Record::of).collect::<Vec<_>>() {
+    for seen in silent.filter_map(Record::from_object).collect::<Vec<_>>() {
         let handle = runtime.handle();
         let failing = runtime.write(move |tx| {
             // A new version means that the generation has had a heartbeat, or has ended, since it was listed.

@@ -215,7 +215,7 @@ pub(crate) struct Resolution {
 }
 
 impl Resolution {
-    pub(crate) fn of(status: Status) -> Self {
+    pub(crate) fn from_status(status: Status) -> Self {
         Self {
             status,
             resolved_by: None,
@@ -243,7 +243,7 @@ impl Resolution {
 pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) -> Result<()> {
     let Some(approval) = tx.find(project, APPROVAL, id)? else { return Ok(()) };
     if approval.properties::<Approval>()?.status == Status::Pending {
-        Resolution { resolution_reason: Some(reason.to_owned()), ..Resolution::of(Status::Expired) }
+        Resolution { resolution_reason: Some(reason.to_owned()), ..Resolution::from_status(Status::Expired) }
             .write(tx, &approval)?;
     }
     Ok(())

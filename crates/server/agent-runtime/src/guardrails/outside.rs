@@ -84,7 +84,7 @@ async fn attempt(
     approval_id: Option<&str>,
 ) -> Result<Judged> {
     let gate = Gate::of_project(runtime, &record.project).await?;
-    let tool = Tool::of(runtime, record)?;
+    let tool = Tool::from_record(runtime, record)?;
     let scope = Scope::new(runtime, caller, &record.project, &gate);
     let scope = Scope { idempotency_key: call.idempotency_key, approved: approval_id.is_none(), ..scope };
     let action = tool.action(call.action.as_deref())?;

@@ -82,15 +82,15 @@ impl Attempt {
     }
 
     /// A document's open attempt.
-    pub(crate) fn of(document: &Record) -> Result<Option<Self>> {
-        let Some(ingestion) = Ingestion::of(document)? else { return Ok(None) };
+    pub(crate) fn from_document(document: &Record) -> Result<Option<Self>> {
+        let Some(ingestion) = Ingestion::from_document(document)? else { return Ok(None) };
         let attempt = Option::deserialize(ingestion.attempt);
         Ok(attempt.map_err(|_| UnreadableRecord::at(document, "system.ingestion.attempt"))?)
     }
 
     /// Stores the attempt on its document, with the status `Processing`.
     pub(crate) fn save(&self, tx: &mut Tx<'_>, document: &Record) -> Result<()> {
-        let before = Ingestion::of(document)?.unwrap_or_default();
+        let before = Ingestion::from_document(document)?.unwrap_or_default();
         Ingestion { status: Status::Processing, attempt: json!(self), ..before }
             .save(tx.raw, tx.key, document)?;
         Ok(())
@@ -106,7 +106,7 @@ impl Attempt {
 
 /// Ends a document's attempt with its text or its failure, and sends the events.
 pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages, Chunking)>) -> Result<()> {
-    let before = Ingestion::of(document)?.unwrap_or_default();
+    let before = Ingestion::from_document(document)?.unwrap_or_default();
     let written = outcome.and_then(|(pages, chunking)| {
         if pages.count() == 0 {
             let message = "The file has no text. For a scan, add an ingestion rule with a converter and run \
@@ -153,7 +153,7 @@ fn chunks_of(document: &Record) -> ListQuery {
 /// The response of `get-document-status`. Chunks are written all at once, so progress is 0 or 100.
 pub(crate) async fn status(runtime: &Runtime, document: &Record) -> Result<Json> {
     let Ingestion { status, error, error_message, total_pages, skipped_pages, .. } =
-        Ingestion::of(document)?.unwrap_or_default();
+        Ingestion::from_document(document)?.unwrap_or_default();
     let chunks = runtime.reader.objects(&chunks_of(document)).await?.total;
     let is_ready = status == Status::Ready;
     let progress = (status != Status::Failed).then_some(if is_ready { 100 } else { 0 });

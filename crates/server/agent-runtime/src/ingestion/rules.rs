@@ -107,7 +107,7 @@ fn rank(glob: &str) -> (usize, Reverse<usize>, String) {
 impl Plan {
     /// Plans the extraction for a content type, with the project's most specific matching rule. Fails if nothing can
     /// read it.
-    pub(crate) async fn of(runtime: &Runtime, project: &ProjectId, content_type: &str) -> Result<Self> {
+    pub(crate) async fn load(runtime: &Runtime, project: &ProjectId, content_type: &str) -> Result<Self> {
         let essence = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let mut matching = Vec::new();
         for record in runtime.list(project, "ingestion_rule", None, usize::MAX).await? {

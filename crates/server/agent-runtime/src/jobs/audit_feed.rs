@@ -17,7 +17,7 @@ const PAGE: usize = 200;
 
 /// Writes the deliveries of the next entries, if the webhook's subscriber may read the log.
 pub(super) async fn advance(runtime: &Runtime, lease: &Lease, webhook: Record) -> Result<()> {
-    let records = match Cursor::of(&webhook)? {
+    let records = match Cursor::from_webhook(&webhook)? {
         Some(cursor) => unsent(runtime, &webhook.project, &cursor).await?,
         None => Vec::new(),
     };

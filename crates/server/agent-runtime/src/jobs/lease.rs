@@ -56,7 +56,7 @@ impl Lease {
                 else {
                     return Ok(None);
                 };
-                let Some(record) = tx.raw.get(&id)?.and_then(Record::of) else {
+                let Some(record) = tx.raw.get(&id)?.and_then(Record::from_object) else {
                     queue::remove(tx.raw, &id)?;
                     return Ok(None);
                 };
@@ -99,7 +99,7 @@ impl Lease {
         runtime
             .write(move |tx| {
                 lease.entry(tx)?;
-                let record = tx.raw.get(&lease.id)?.and_then(Record::of);
+                let record = tx.raw.get(&lease.id)?.and_then(Record::from_object);
                 job(tx, record.ok_or_else(|| Error::new(Code::LeaseLost, "The record was deleted"))?)
             })
             .await
@@ -135,7 +135,7 @@ impl Lease {
 
 /// Whether the project already has `max_concurrent_runs` orchestration runs in progress.
 fn is_at_run_limit(tx: &mut Tx<'_>, project: &ProjectId) -> Result<bool> {
-    let settings = tx.raw.get(project.as_str())?.as_ref().map(ProjectSettings::of).transpose()?;
+    let settings = tx.raw.get(project.as_str())?.as_ref().map(ProjectSettings::from_project).transpose()?;
     let Some(most) = settings.and_then(|settings| settings.max_concurrent_runs) else { return Ok(false) };
     Ok(queue::running(tx.raw, project)? as u64 >= most)
 }

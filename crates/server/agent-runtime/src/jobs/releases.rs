@@ -114,7 +114,7 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Loads a stored version of an agent, or fails with 400.
 fn version(tx: &mut Tx<'_>, agent: &Record, number: u64) -> Result<Record> {
-    let found = find_version(tx.raw, agent, number)?.and_then(Record::of);
+    let found = find_version(tx.raw, agent, number)?.and_then(Record::from_object);
     found.ok_or_else(|| Error::invalid(format!("Agent '{}' has no version {number}.", agent.id)))
 }
 
@@ -163,7 +163,7 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
     'runs: while end > 0 {
         query.offset = end.saturating_sub(PAGE);
         query.limit = end - query.offset;
-        for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::of) {
+        for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::from_object) {
             let facts: evals::EvalRunFacts = run.system_part()?;
             if facts.has_finished() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
                 if facts.has_passed() {

@@ -125,7 +125,7 @@ pub(super) struct Passage {
 
 impl Passage {
     /// Builds the passage of an entry or chunk. `None` if its text is blank or encrypted.
-    fn of(part: Record, read: Part, whole: &Arc<Container>) -> Option<Self> {
+    fn from_part(part: Record, read: Part, whole: &Arc<Container>) -> Option<Self> {
         let Part { content, index, page, source_type, .. } = read;
         let key = index.map_or_else(|| part.id.clone(), |index| format!("{}:{index}", whole.record.id));
         let text = content.filter(|text| !text.trim().is_empty())?;
@@ -208,7 +208,7 @@ pub(super) async fn gather(
                 || filters.is_tagged(&memory.about.tags)
                 || filters.is_tagged(&read.tags);
             if is_meant && may("memories:GetMemoryEntry", &entry) {
-                found.extend(Passage::of(entry, read, memory));
+                found.extend(Passage::from_part(entry, read, memory));
             }
         }
     }
@@ -222,7 +222,7 @@ pub(super) async fn gather(
         for chunk in parts(runtime, project, "document_chunk", "document_id", ids(&documents)).await? {
             let read: Part = chunk.properties()?;
             let Some(document) = read.whole_id.as_ref().and_then(|id| documents.get(id)) else { continue };
-            found.extend(Passage::of(chunk, read, document));
+            found.extend(Passage::from_part(chunk, read, document));
         }
     }
     Ok(found)

@@ -178,7 +178,7 @@ impl Writer<'_> {
     /// Asks the agent's model to combine two facts. Falls back to the new fact if the answer is empty or too long.
     async fn merge_facts(&self, old: &str, new: &str) -> Result<String> {
         let asked = format!("Old: {old}\nNew: {new}");
-        let merged = self.ask(&Binding::of(self.agent), MERGE.to_owned(), asked).await?;
+        let merged = self.ask(&Binding::from_properties(self.agent), MERGE.to_owned(), asked).await?;
         let merged = merged.trim();
         Ok(if merged.is_empty() || merged.len() > LONGEST_FACT { new } else { merged }.to_owned())
     }
@@ -260,7 +260,7 @@ async fn extract(
     let mut binding = Binding { ai_provider_id, model, ..Binding::default() };
     // Without a provider of its own, extraction uses the agent's provider or route.
     if binding.ai_provider_id.is_none() {
-        let own = Binding::of(agent);
+        let own = Binding::from_properties(agent);
         binding = Binding { model: binding.model.or(own.model), ..own };
     }
     let asked = turn.messages.iter().rev().find_map(|message| match message {

@@ -23,7 +23,7 @@ fn region(settings: &Settings) -> &str {
 /// The Vertex AI location. A model that the default region serves stays there, since `global` may send data anywhere.
 fn location(settings: &Settings) -> &str {
     let names_region = settings.base_url.as_ref().is_some_and(|url| url.expose().contains(VERTEX_REGION));
-    let is_global = ModelFacts::of(&settings.model).is_global_at_vertex() && !names_region;
+    let is_global = ModelFacts::from_model(&settings.model).is_global_at_vertex() && !names_region;
     settings.config.location.as_deref().unwrap_or(if is_global { "global" } else { VERTEX_REGION })
 }
 
@@ -150,7 +150,7 @@ struct WrappedKey {
 
 impl Credential {
     /// Reads the secret, or else `config.apiKey`, and adds it to `secrets`.
-    pub(super) fn of(
+    pub(super) fn from_settings(
         settings: &Settings,
         secret: Option<&Secret<String>>,
         secrets: &mut Redactor,
@@ -301,8 +301,11 @@ mod tests {
             config: Deserialize::deserialize(config).expect("a config"),
         };
         let base = base(&settings, None)?;
-        let credential =
-            Credential::of(&settings, Some(&Secret::new(secret.to_owned())), &mut Redactor::new())?;
+        let credential = Credential::from_settings(
+            &settings,
+            Some(&Secret::new(secret.to_owned())),
+            &mut Redactor::new(),
+        )?;
         Ok(url(&settings, &base, &credential, api(&settings, &base), false)?.into())
     }
 

@@ -18,7 +18,12 @@ const DEEPEST: usize = 16;
 
 /// Builds the completion: redacts secrets, gives each tool call an id that `earlier` does not have, and corrects the
 /// finish reason.
-pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secrets: &Redactor) -> Completion {
+pub(super) fn from_draft(
+    draft: Draft,
+    request: &Request<'_>,
+    earlier: &[Message],
+    secrets: &Redactor,
+) -> Completion {
     let Draft { mut blocks, finish, tokens } = draft;
     let calls = earlier.iter().flat_map(|message| match message {
         Message::Assistant { tool_calls, .. } => tool_calls.as_slice(),

@@ -36,11 +36,11 @@ impl Image {
         }
         let data = text.strip_prefix("data:").and_then(|rest| rest.split_once(";base64,"));
         let bytes = STANDARD.decode(data.map_or(text, |(_, data)| data));
-        Self::of(&bytes.map_err(|_| "must be an http or https URL, a base64 `data:` URL, or base64")?)
+        Self::from_bytes(&bytes.map_err(|_| "must be an http or https URL, a base64 `data:` URL, or base64")?)
     }
 
     /// An image from its bytes, which say what its type is. The error completes "The image ...".
-    pub fn of(bytes: &[u8]) -> Result<Self, &'static str> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, &'static str> {
         let media_type = match bytes {
             _ if bytes.len() > LARGEST => return Err("is larger than 20 MiB"),
             [0x89, b'P', b'N', b'G', ..] => "image/png",

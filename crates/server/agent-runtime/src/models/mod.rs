@@ -45,7 +45,7 @@ pub struct Binding {
 
 impl Binding {
     /// The binding in the properties of an agent, a chat or a scorer.
-    pub fn of(properties: &Json) -> Self {
+    pub fn from_properties(properties: &Json) -> Self {
         let text = |name: &str| properties[name].as_str().map(str::to_owned);
         Self {
             ai_provider_id: text("ai_provider_id"),
@@ -66,7 +66,7 @@ pub async fn complete(
     prompt: &Prompt,
     on_text: Option<OnText<'_>>,
 ) -> Result<Completion> {
-    let models = Models::of(runtime, &attribution.caller.project, binding).await?;
+    let models = Models::from_binding(runtime, &attribution.caller.project, binding).await?;
     usage::admit(runtime, attribution).await?;
     let completion = models.complete(runtime, attribution, prompt, on_text).await?;
     completion.check().map(|()| completion)

@@ -86,14 +86,14 @@ pub(super) struct FailureFacts {
 }
 
 impl FailureFacts {
-    pub(super) fn of(error: &Error) -> Self {
+    pub(super) fn from_error(error: &Error) -> Self {
         Self::deserialize(&error.meta).unwrap_or_default()
     }
 }
 
 impl Endpoint {
     /// Checks a provider's settings.
-    pub(super) fn of(runtime: &Runtime, record: &Record, model: Option<&str>) -> Result<Self> {
+    pub(super) fn from_record(runtime: &Runtime, record: &Record, model: Option<&str>) -> Result<Self> {
         let opened = runtime.open(record)?;
         let settings = Settings::read(record, &opened, model)?;
         let base = access::base(&settings, runtime.variable("OLLAMA_BASE_URL"))?;
@@ -127,7 +127,7 @@ impl Endpoint {
             Some(id) => Some(runtime.secret(&self.project, id).await?),
             None => None,
         };
-        let credential = Credential::of(&self.settings, secret.as_ref(), &mut secrets)?;
+        let credential = Credential::from_settings(&self.settings, secret.as_ref(), &mut secrets)?;
         let has_told = AtomicBool::new(false);
         let mut call = Call { runtime, prompt, on_text, timeout, credential, secrets, has_told };
         let answered = Box::pin(self.negotiate(&mut call)).await;
@@ -172,7 +172,7 @@ impl Endpoint {
             let status = if call.has_told.load(Ordering::Relaxed) {
                 0
             } else {
-                FailureFacts::of(&error).provider_status_code.unwrap_or(0)
+                FailureFacts::from_error(&error).provider_status_code.unwrap_or(0)
             };
             let Some(concession) = request
                 .concession(status, &error.message)
@@ -206,7 +206,7 @@ impl Endpoint {
         let tell = |text: &str| call.tell(text);
         let exchange = Exchange { decoder: protocols::decoder(request), tell: &tell, secrets: &call.secrets };
         let draft = exchange.run(call.runtime, outbound).await?;
-        Ok(completion::of(draft, request, &call.prompt.messages, &call.secrets))
+        Ok(completion::from_draft(draft, request, &call.prompt.messages, &call.secrets))
     }
 
     /// Turns a failed call into `AI_PROVIDER_ERROR`, with the provider's name and the class of failure that decides on
@@ -217,7 +217,7 @@ impl Endpoint {
         if error.status < 500 {
             return error;
         }
-        let class = match FailureFacts::of(&error).provider_status_code {
+        let class = match FailureFacts::from_error(&error).provider_status_code {
             Some(429) => Some(Class::RateLimited),
             Some(408) => Some(Class::Timeout),
             _ if error.is(Code::UpstreamTimeout) => Some(Class::Timeout),

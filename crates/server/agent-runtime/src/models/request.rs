@@ -65,7 +65,7 @@ impl<'a> Request<'a> {
         conceded: &[Concession],
     ) -> Self {
         let Settings { id, model, config, .. } = settings;
-        let facts = ModelFacts::of(model);
+        let facts = ModelFacts::from_model(model);
         let origin = sha256_hex(format!("{id} {host} {api:?} {model}").as_bytes())[..16].to_owned();
         let style = Style {
             origin: if conceded.contains(&Concession::Reasoning) { None } else { Some(origin.as_str()) },

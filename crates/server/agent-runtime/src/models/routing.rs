@@ -83,12 +83,20 @@ pub(crate) struct RoutedAnswer {
 /// Loads a provider, and checks its settings for a model.
 async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Option<&str>) -> Result<Endpoint> {
     let missing = || Error::wire(ErrorCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
-    Endpoint::of(runtime, &runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
+    Endpoint::from_record(
+        runtime,
+        &runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?,
+        model,
+    )
 }
 
 impl Models {
     /// Looks up the route or provider, and checks its settings.
-    pub(crate) async fn of(runtime: &Runtime, project: &ProjectId, binding: &Binding) -> Result<Self> {
+    pub(crate) async fn from_binding(
+        runtime: &Runtime,
+        project: &ProjectId,
+        binding: &Binding,
+    ) -> Result<Self> {
         // A route takes precedence over a provider. With neither, the project's default route is used.
         let id = match (&binding.model_route_id, &binding.ai_provider_id) {
             (Some(route), _) => route.clone(),
@@ -209,7 +217,8 @@ impl Models {
                     tokio::time::sleep(pause(retry, &last)).await;
                 }
                 let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
-                let class = answered.as_ref().err().and_then(|error| FailureFacts::of(error).error_class);
+                let class =
+                    answered.as_ref().err().and_then(|error| FailureFacts::from_error(error).error_class);
                 let goes_on = self.record_attempt(runtime.state(), target, answered.is_ok(), class);
                 attempts.push(json!({
                     "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
@@ -245,7 +254,7 @@ impl Models {
 
 /// The pause before a retry, counted from 1: what the provider asked for, else twice the one before.
 fn pause(retry: u64, last: &Error) -> Duration {
-    let asked = FailureFacts::of(last).retry_after_seconds.map(Duration::from_secs);
+    let asked = FailureFacts::from_error(last).retry_after_seconds.map(Duration::from_secs);
     let doublings = u32::try_from(retry - 1).unwrap_or(u32::MAX);
     asked.unwrap_or(BACKOFF.delay(doublings)).min(BACKOFF.max)
 }

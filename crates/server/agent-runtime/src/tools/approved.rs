@@ -32,7 +32,7 @@ impl Tool {
                     None => open.push(Self::inline(&step.tool)?),
                     Some(id) if seen.insert(id.clone()) => {
                         if let Some(record) = runtime.find(project, "tool", id).await? {
-                            open.push(Self::of(runtime, &record)?);
+                            open.push(Self::from_record(runtime, &record)?);
                         }
                     }
                     Some(_) => {}

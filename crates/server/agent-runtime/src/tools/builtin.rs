@@ -99,7 +99,10 @@ fn operations(runtime: &Runtime) -> &'static BTreeMap<String, Operation> {
                 if let Ok(operation @ Documented { security: None, .. }) = Documented::deserialize(operation)
                 {
                     let name = operation.operation_id.to_kebab_case();
-                    operations.insert(name.clone(), Operation::of(&document, &name, method, path, operation));
+                    operations.insert(
+                        name.clone(),
+                        Operation::from_document(&document, &name, method, path, operation),
+                    );
                 }
             }
         }
@@ -128,7 +131,7 @@ fn inlined(document: &Json, schema: &Json, depth: usize) -> Json {
 impl Operation {
     /// Merges an operation's body fields and parameters into one input schema, without the fields that models may not
     /// set.
-    fn of(document: &Json, name: &str, method: &str, path: &str, operation: Documented) -> Self {
+    fn from_document(document: &Json, name: &str, method: &str, path: &str, operation: Documented) -> Self {
         let body = inlined(document, operation.request_body.json_schema(), 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
         let mut required = Vec::<String>::deserialize(&body["required"]).unwrap_or_default();

@@ -59,7 +59,7 @@ pub async fn call(runtime: &Runtime, caller: &Caller, tool: &Record, call: Invoc
     let gate = Gate::of_project(runtime, &tool.project).await?;
     let scope = Scope::new(runtime, caller, &tool.project, &gate);
     let scope = Scope { idempotency_key: call.idempotency_key, ..scope };
-    Tool::of(runtime, tool)?.call(&scope, call.action.as_deref(), call.input).await
+    Tool::from_record(runtime, tool)?.call(&scope, call.action.as_deref(), call.input).await
 }
 
 /// For whom, and within which limits, tools are called.
@@ -127,7 +127,7 @@ pub(crate) struct Tool {
 
 impl Tool {
     /// Decrypts a stored tool's definition, and collects its secrets for redaction.
-    pub(crate) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
+    pub(crate) fn from_record(runtime: &Runtime, record: &Record) -> Result<Self> {
         let opened = runtime.open(record)?;
         let definition = Definition::read(opened.expose())?;
         let secrets = sealed_values(record, opened.expose());
@@ -136,7 +136,7 @@ impl Tool {
 
     pub(crate) async fn load(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<Self> {
         let missing = || Error::wire(ErrorCode::ToolNotFound, format!("Tool '{id}' not found."));
-        Self::of(runtime, &runtime.find(project, "tool", id).await?.ok_or_else(missing)?)
+        Self::from_record(runtime, &runtime.find(project, "tool", id).await?.ok_or_else(missing)?)
     }
 
     /// An inline tool. Its literal header values count as secrets, as those of a stored tool do.

@@ -255,7 +255,7 @@ pub(crate) async fn count_request(runtime: &Runtime, project: ProjectId, key: Ac
 /// Fills in the `current_usage` of a quota as the routes show it. For a budget of each actor it is the project's.
 pub(crate) async fn fill_quota(runtime: &Runtime, shown: &mut Json) -> Result<()> {
     let stored = runtime.reader.object(shown["id"].as_str().unwrap_or_default()).await?;
-    let Some(record) = stored.and_then(Record::of) else { return Ok(()) };
+    let Some(record) = stored.and_then(Record::from_object) else { return Ok(()) };
     let quota = quota_of(runtime, &record)?;
     let subject = quota.scope_ref.as_deref().unwrap_or(record.project.as_str());
     let total = totals::read(runtime, &record.project, subject, quota.window, runtime.now()).await?;

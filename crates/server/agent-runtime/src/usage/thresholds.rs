@@ -34,7 +34,7 @@ struct Threshold {
 /// Sends `usage.threshold_crossed` for each threshold that the project has reached, once in each window.
 pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Result<()> {
     let stored = tx.raw.list(&query(TYPE, vec![project.clone()], None))?.items;
-    for record in stored.into_iter().filter_map(Record::of) {
+    for record in stored.into_iter().filter_map(Record::from_object) {
         let threshold: Threshold = record.parse(&record.doc)?;
         let key = Some(threshold.window.key(now));
         let used =

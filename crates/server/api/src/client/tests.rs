@@ -18,7 +18,7 @@ struct Script {
 }
 
 impl Script {
-    fn of(answers: &[(u16, &str)]) -> Self {
+    fn from_answers(answers: &[(u16, &str)]) -> Self {
         let answers = answers.iter().rev().map(|(status, body)| (*status, (*body).to_owned())).collect();
         Self { answers: Arc::new(Mutex::new(answers)), seen: Arc::default() }
     }
@@ -57,7 +57,7 @@ const PROJECT: &str = r#"{"id":"proj_1","name":"p","created_at":"2026-01-01T00:0
 
 #[tokio::test]
 async fn requests_name_method_path_and_token() {
-    let script = Script::of(&[(200, PROJECT), (201, PROJECT), (204, "")]);
+    let script = Script::from_answers(&[(200, PROJECT), (201, PROJECT), (204, "")]);
     let client = script.client().with_bearer(Some(Secret::new("t0ken".to_owned())));
     assert_eq!(
         get(&client, &format!("/projects/{}", Client::segment("a/b"))).await.expect("answered")["id"],
@@ -82,7 +82,7 @@ async fn requests_name_method_path_and_token() {
 #[tokio::test]
 async fn an_error_answer_is_data() {
     let body = r#"{"error":{"code":"NAME_CONFLICT","message":"taken","meta":{"by":"x"}}}"#;
-    let error = Script::of(&[(409, body)]).client().get_operation("op").await.expect_err("refused");
+    let error = Script::from_answers(&[(409, body)]).client().get_operation("op").await.expect_err("refused");
     let expected = ErrorDetail {
         code: "NAME_CONFLICT".to_owned(),
         message: "taken".to_owned(),
@@ -95,7 +95,7 @@ async fn an_error_answer_is_data() {
 async fn answers_of_something_else_are_transport_errors() {
     let answers =
         [(200, "<html>"), (502, "Bad Gateway"), (200, "{}"), (302, PROJECT), (404, "{\"message\":\"no\"}")];
-    let client = Script::of(&answers).client();
+    let client = Script::from_answers(&answers).client();
     let mut shown = Vec::new();
     for _ in answers {
         shown.push(client.get_operation("op").await.expect_err("not understood").to_string());
@@ -111,7 +111,7 @@ async fn answers_of_something_else_are_transport_errors() {
 
 #[tokio::test]
 async fn an_answer_beyond_the_limit_is_refused() {
-    let client = Client { max_answer: PROJECT.len() - 1, ..Script::of(&[(200, PROJECT)]).client() };
+    let client = Client { max_answer: PROJECT.len() - 1, ..Script::from_answers(&[(200, PROJECT)]).client() };
     let error = client.get_operation("op").await.expect_err("too large");
     assert!(matches!(error, ClientError::Transport(TransportError::TooLarge { .. })));
 }
@@ -201,7 +201,7 @@ async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
 
 #[tokio::test]
 async fn ephemeral_values_go_only_with_requests_that_can_run_a_root() {
-    let script = Script::of(&[(204, ""); 6]);
+    let script = Script::from_answers(&[(204, ""); 6]);
     let client = script.client().with_ephemeral_values(|| Ok(Some(Secret::new("sesame".to_owned()))));
     for (method, path, is_sent) in [
         (HttpMethod::Post, "/commands", true),
@@ -249,7 +249,7 @@ const END: &str = "event: end\ndata: {\"operation_id\":\"form_op_1\",\"status\":
 async fn a_broken_stream_goes_on_where_it_broke_off() {
     let first = format!("{}{}data: {{\"cut", event(1), event(2));
     let second = format!("{}{}event: waiting\ndata: []\n\n{END}", event(2), event(3));
-    let script = Script::of(&[(200, &first), (502, "oops"), (200, &second)]);
+    let script = Script::from_answers(&[(200, &first), (502, "oops"), (200, &second)]);
     let mut stream = script.client().follow_operation("form_op_1", 0);
     let mut seen = Vec::new();
     while let Some(item) = stream.next().await.expect("it recovers") {
@@ -278,7 +278,7 @@ async fn a_stream_that_never_recovers_ends_in_an_error() {
 #[tokio::test]
 async fn a_refused_stream_is_the_servers_error() {
     let body = r#"{"error":{"code":"RESOURCE_NOT_FOUND","message":"no"}}"#;
-    let script = Script::of(&[(404, body)]);
+    let script = Script::from_answers(&[(404, body)]);
     let error = script.client().follow_operation("x", 0).next().await.expect_err("refused");
     assert_eq!(error.api().map(|error| error.status), Some(404));
     assert_eq!(script.seen().len(), 1, "a refusal is not tried again");

@@ -217,8 +217,8 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
     }
 }
 
-pub(super) fn divergence(found: control::Divergence) -> wire::Divergence {
-    let mut view = wire::Divergence::default();
+pub(super) fn resource_diff(found: control::ResourceDiff) -> wire::ResourceDiff {
+    let mut view = wire::ResourceDiff::default();
     view.stack = found.stack;
     view.resource_type = found.type_name.to_string();
     view.label = found.label;

@@ -20,7 +20,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{DivergenceBasis, ExtractFormat, Gate, Principal, RequestOptions};
+use formwork_control::{DiffBasis, ExtractFormat, Gate, Principal, RequestOptions};
 use formwork_core_model::{Json, Mode, OnFailure, ProjectId, TypeName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
@@ -341,7 +341,7 @@ async fn previewed(app: &App, mut planned: control::PlannedForma, plan_file: Opt
         written.map_err(|_| ApiFailure::internal("The plan could not be written in Terraform's format"))?;
     let mut body = document(None, planned, plan_file);
     body[TERRAFORM_PLAN.name] = written.map_err(ApiFailure::validation)?;
-    large_answer::of(StatusCode::OK, body)
+    large_answer::respond(StatusCode::OK, body)
 }
 
 /// The error for `unknown_outcomes` in a request for a plan file.
@@ -570,15 +570,16 @@ async fn graph(
     }
     let found = app.control.forma_graphs().graph(&principal, named.as_ref(), &forma).await?;
     let basis = if query.flag(LIVE.name, false)? {
-        DivergenceBasis::Live
+        DiffBasis::Live
     } else if query.flag(LAST_SYNC.name, false)? {
-        DivergenceBasis::LastSync
+        DiffBasis::LastSync
     } else {
         return json(StatusCode::OK, &views::forma_graph(&found));
     };
     let mut last_sync = wire::LastSync::default();
-    let divergences = app.control.formae().divergences(&principal, named.as_ref(), &forma, basis).await?;
-    last_sync.divergences = divergences.into_iter().map(routes::drift::divergence).collect();
+    let resource_diffs =
+        app.control.formae().resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
+    last_sync.divergences = resource_diffs.into_iter().map(routes::drift::resource_diff).collect();
     let mut answer = serde_json::json!(views::forma_graph(&found));
     crate::plan_views::merge(&mut answer, &last_sync);
     json(StatusCode::OK, &answer)
@@ -612,7 +613,7 @@ fn answer(
     plan_file: Option<String>,
 ) -> RouteResult {
     let status = if command_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
-    large_answer::of(status, document(command_id, planned, plan_file))
+    large_answer::respond(status, document(command_id, planned, plan_file))
 }
 
 /// A plan that starts nothing, as a `FormaAnswer`.

@@ -202,7 +202,7 @@ async fn validate(
     }
     let reader = BodyReader::open(app.options.formation_body);
     let body: ValidateFormation = reader.read(&app, &principal, request).await?;
-    let sent = SentTemplate::of(Some(&body.template));
+    let sent = SentTemplate::from_template(Some(&body.template));
     // `sent` keeps the template's text, so that masked source lines can be added to the diagnostics.
     let request = views::validate(body);
     let validation = if providers {
@@ -221,7 +221,7 @@ async fn validate(
 async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::open(app.options.formation_body);
     let body: GraphFormation = reader.read(&app, &principal, request).await?;
-    let sent = SentTemplate::of(Some(&body.template));
+    let sent = SentTemplate::from_template(Some(&body.template));
     let graph = app.control.templates().graph(&views::template(body.template)).await;
     json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
 }
@@ -258,7 +258,7 @@ async fn plan(
             "`unknown_outcomes` requires `strict` or `destroy`, and cannot be saved",
         ));
     }
-    let sent = SentTemplate::of(body.template.as_ref());
+    let sent = SentTemplate::from_template(body.template.as_ref());
     let plan = views::plan(body, options);
     // Only saving writes anything, so only that runs detached from the connection.
     let planned = if save {
@@ -293,7 +293,7 @@ async fn create(
     let wait = query.flag(WAIT.name, true)?;
     let reader = BodyReader::in_project(Gate::CreateFormation, app.options.formation_body);
     let body: CreateFormation = reader.read(&app, &principal, request).await?;
-    let sent = SentTemplate::of(Some(&body.template));
+    let sent = SentTemplate::from_template(Some(&body.template));
     let create = views::create(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
     let caller = principal.clone();
@@ -313,7 +313,7 @@ async fn update(
     let id = StackId::from(id);
     let reader = BodyReader::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
     let body: UpdateFormation = reader.read(&app, &principal, request).await?;
-    let sent = SentTemplate::of(body.template.as_ref());
+    let sent = SentTemplate::from_template(body.template.as_ref());
     let update = views::update(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
     let caller = principal.clone();

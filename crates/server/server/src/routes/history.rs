@@ -84,7 +84,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Returns the plan that a past command applied.
 async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    large_answer::of(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
+    large_answer::respond(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
 }
 
 /// Returns a resource's properties, each with the operation that set it, and the details of those operations.

@@ -11,7 +11,7 @@ use formwork_core_model::{Json, string_bytes};
 const LARGE: usize = 256 << 10;
 
 /// A successful answer. A client in this process can take a large one as it is.
-pub(super) fn of(status: StatusCode, value: Json) -> RouteResult {
+pub(super) fn respond(status: StatusCode, value: Json) -> RouteResult {
     if string_bytes(&value) < LARGE {
         return json(status, &value);
     }
@@ -31,13 +31,13 @@ mod tests {
     #[tokio::test]
     async fn a_large_answer_is_the_same_in_this_process_and_as_text() {
         let value = serde_json::json!({ "content": "x".repeat(LARGE), "size": 1.5 });
-        let response = of(StatusCode::ACCEPTED, value.clone()).expect("an answer");
+        let response = respond(StatusCode::ACCEPTED, value.clone()).expect("an answer");
         assert!(response.extensions().get::<LargeAnswer>().is_some());
         let text = axum::body::to_bytes(response.into_body(), usize::MAX).await.expect("a body");
         assert!(text == value.to_string());
 
         let sent = value.clone();
-        let router = axum::Router::new().fallback(async move || of(StatusCode::ACCEPTED, sent));
+        let router = axum::Router::new().fallback(async move || respond(StatusCode::ACCEPTED, sent));
         let answer =
             Client::in_process(router).request(HttpMethod::Get, "/", &[], None).await.expect("an answer");
         assert!(answer.status == 202 && answer.body == Some(value));

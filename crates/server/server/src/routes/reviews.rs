@@ -384,7 +384,7 @@ fn answer(app: &App, status: StatusCode, mut review: control::Review) -> RouteRe
     }
     let mut answer = serde_json::json!(view(app, review));
     answer["answer"] = plan;
-    large_answer::of(status, answer)
+    large_answer::respond(status, answer)
 }
 
 fn approval_view(approval: control::Decision) -> wire::ReviewApproval {

@@ -78,12 +78,15 @@ async fn ready(State(app): State<App>) -> RouteResult {
 
 async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     // This also checks the caller's permission, so it comes first.
-    let vitals = app.control.monitoring().vitals(&principal).await?;
+    let instance_metrics = app.control.monitoring().instance_metrics(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
         return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));
     };
-    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], monitor.metrics(&vitals))
+    Ok((
+        [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
+        monitor.metrics(&instance_metrics),
+    )
         .into_response())
 }
 

@@ -34,7 +34,7 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    fn of(world: &'a World) -> Self {
+    fn from_world(world: &'a World) -> Self {
         Self { world, host: HOST, origin: HOST, cookie: String::new() }
     }
 
@@ -74,7 +74,7 @@ async fn any_screen_is_the_index_below_the_prefix() {
     let site = PublicUrl::parse("https://a.example/infra").expect("valid");
     let sign_on = Some(Arc::new(RelyingParty::new(site, formwork_api::Proxies::default())));
     let world = World::with(ServerOptions { sign_on, ..options() }).await;
-    let get = async |path| Page::of(&world).send("GET", path, Json::Null).await;
+    let get = async |path| Page::from_world(&world).send("GET", path, Json::Null).await;
     for path in ["/ui/", "/ui/index.html", "/ui/stacks/a.b?search=c"] {
         let page = get(path).await;
         assert_eq!((page.status, page.text.as_str()), (200, "<base href=\"/infra/ui/\">"), "{path}");
@@ -97,7 +97,7 @@ async fn a_password_signs_in_only_the_consoles_own_pages() {
     let ada = world.person("ada", &[allow(&["*"], &["*"])]).await;
     assert_eq!(ways().await["password"], true);
     let credentials = || json!({ "username": "ada", "password": PASSWORD });
-    let mut page = Page::of(&world);
+    let mut page = Page::from_world(&world);
     assert_eq!(page.sign_in(json!({ "username": "ada", "password": "incorrect" })).await, 401);
     assert_eq!(page.sign_in(json!({ "username": "ada", "password": PASSWORD, "code": "a" })).await, 400);
     assert_eq!(page.sign_in(credentials()).await, 204);
@@ -123,8 +123,8 @@ async fn a_link_works_once_and_its_login_ends_with_its_maker() {
     let ada = world.person("ada", &[allow(&["stacks:ListStacks"], &["*"])]).await;
     let code = code_of(&ada.world).await;
     let unused = code_of(&ada.world).await;
-    let mut page = Page::of(&world);
-    let mut later = Page::of(&world);
+    let mut page = Page::from_world(&world);
+    let mut later = Page::from_world(&world);
     assert_eq!((page.sign_in(code.clone()).await, later.sign_in(code).await), (204, 401));
     let from_page = page.send("POST", "/api/v1/console/links", Json::Null).await;
     assert_eq!(later.sign_in(json!({ "code": from_page.body["code"] })).await, 204);
@@ -147,7 +147,7 @@ async fn of_all_keys_and_tokens_only_the_data_directorys_gets_a_link() {
     for other in [&key, &world.bearing(token.body["token"].as_str().expect("a token"))] {
         assert_eq!(other.send("POST", "/console/links", None).await.outcome(), (403, "FORBIDDEN"));
     }
-    let mut page = Page::of(&world);
+    let mut page = Page::from_world(&world);
     assert_eq!(page.sign_in(code_of(&world).await).await, 204);
     assert_eq!(page.whoami().await.body["credential"], "login");
 

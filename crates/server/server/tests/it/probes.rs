@@ -2,7 +2,7 @@
 
 use crate::people::allow;
 use crate::world::World;
-use formwork_control::Vitals;
+use formwork_control::InstanceMetrics;
 use formwork_server::{OpenRequest, RequestMonitor, ServerOptions};
 use formwork_store::Fault;
 use serde_json::json;
@@ -17,8 +17,8 @@ impl RequestMonitor for Unfinished {
         Box::new(Self)
     }
 
-    fn metrics(&self, vitals: &Vitals) -> String {
-        format!("{} unfinished, {} here", vitals.unfinished, vitals.running)
+    fn metrics(&self, instance_metrics: &InstanceMetrics) -> String {
+        format!("{} unfinished, {} here", instance_metrics.unfinished, instance_metrics.running)
     }
 }
 

@@ -46,7 +46,7 @@ async fn health(address: SocketAddr, trusted: &Path) -> Result<(), Option<TlsFai
     let client = Client::remote_trusting(&url, Proxies::default(), Roots::read_one(trusted).expect("PEM"));
     client.request(formwork_api::HttpMethod::Get, "/health", &[], None).await.map(drop).map_err(|error| {
         match error {
-            ClientError::Transport(TransportError::Connect { source, .. }) => TlsFailure::of(&source),
+            ClientError::Transport(TransportError::Connect { source, .. }) => TlsFailure::from_error(&source),
             other => panic!("{other:?}"),
         }
     })

@@ -1,4 +1,4 @@
-//! The members of `pkl:reflect`'s mirrors of classes and type aliases. A hollow mirror gets its slots only when they
+//! The members of `pkl:reflect`'s mirrors of classes and type aliases. An unfilled mirror gets its slots only when they
 //! are needed.
 
 use pkl_parser::Symbol;
@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::super::{Table, args};
 use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, hollow_mirror, member, mirror, module_ir, reflected};
+use super::{Generic, Mirror, by_name, member, mirror, module_ir, reflected, unfilled_mirror};
 use crate::error::Result;
 use crate::value::{ClassId, Value};
 use crate::vm::Vm;
@@ -96,7 +96,7 @@ fn properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mut pairs = Vec::with_capacity(members.properties.len());
     for (name, property) in members.named_properties() {
         let shown = Mirror::Property { class, seen_from: class, name, node: member::node_of(property) };
-        pairs.push((Value::String(vm.name_string(name)), hollow_mirror(vm, shown)?));
+        pairs.push((Value::String(vm.name_string(name)), unfilled_mirror(vm, shown)?));
     }
     vm.make_map(&pairs)
 }
@@ -113,7 +113,7 @@ fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
         // Reuse the mirror from `properties`, so that the two are the same object.
         let mirror = match vm.map_get(own, key)? {
             Some(own) if class == seen_from => own,
-            _ => hollow_mirror(
+            _ => unfilled_mirror(
                 vm,
                 Mirror::Property { class, seen_from, name, node: member::node_of(declared) },
             )?,

@@ -33,7 +33,7 @@ pub(super) struct DeclarationSyntax<'ir> {
 
 impl<'ir> DeclarationSyntax<'ir> {
     /// Finds the syntax of the declaration that a mirror describes.
-    fn of(vm: &Vm<'ir>, mirror: Mirror) -> Self {
+    fn from_mirror(vm: &Vm<'ir>, mirror: Mirror) -> Self {
         match mirror {
             Mirror::Module(object) => Self::of_module(vm, module::id_of(vm, object)),
             Mirror::Class(class) => Self::of_class(vm, class),
@@ -138,7 +138,7 @@ fn skip_trivia(mut source: &str) -> &str {
 
 /// The declaration's `SourceLocation`.
 fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
+    let declared = DeclarationSyntax::from_mirror(vm, reflected(vm, this));
     let (line, column, _) = crate::store::line_of(declared.ir, declared.start());
     let uri = &declared.ir.uri;
     let display_uri = match crate::reader::scheme(uri) {
@@ -156,7 +156,7 @@ fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn doc_comment(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
+    let declared = DeclarationSyntax::from_mirror(vm, reflected(vm, this));
     Ok(doc_text(vm, declared.ir, declared.doc))
 }
 
@@ -167,7 +167,7 @@ pub(super) fn doc_text(vm: &mut Vm<'_>, module: &ModuleIr, doc: Option<DocCommen
 }
 
 fn annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
+    let declared = DeclarationSyntax::from_mirror(vm, reflected(vm, this));
     annotation_list(vm, declared.module, declared.annotations)
 }
 
@@ -185,7 +185,7 @@ pub(super) fn annotation_list(
 fn modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mirror = reflected(vm, this);
     let is_class = matches!(mirror, Mirror::Class(_) | Mirror::Alias(_) | Mirror::Module(_));
-    let modifiers = DeclarationSyntax::of(vm, mirror).modifiers;
+    let modifiers = DeclarationSyntax::from_mirror(vm, mirror).modifiers;
     modifier_names(vm, modifiers, is_class)
 }
 

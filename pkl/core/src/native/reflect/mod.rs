@@ -5,7 +5,7 @@
 //! it. Everything has one mirror in an evaluation, which makes mirrors of the same thing equal at once.
 //!
 //! A schema has thousands of properties, and of most only name, doc comment and annotations are asked for, once. Their
-//! mirrors begin hollow, without slots, and get them when more than that is read, or when their members are listed.
+//! mirrors begin unfilled, without slots, and get them when more than that is read, or when their members are listed.
 
 mod class;
 mod declaration;
@@ -30,8 +30,8 @@ use crate::ir::{Member, MemberSource, ModuleIr};
 use crate::value::{ClassId, ObjectId, ShapeId, TypeAliasId, Value};
 use crate::vm::{Vm, amend};
 
-/// How often a hollow mirror makes a value that it does not keep.
-const HOLLOW_READS: u8 = 4;
+/// How often an unfilled mirror makes a value that it does not keep.
+const UNFILLED_READS: u8 = 4;
 
 /// The declaration that a mirror describes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -123,16 +123,17 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
 }
 
 /// A new mirror without slots.
-fn hollow_mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
+fn unfilled_mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     let blank = blank(vm, shown)?;
-    let hollow = Object { shape: Vm::EMPTY_SHAPE, role: Role::Hollow { reads: 0 }, ..*vm.heap.object(blank) };
-    let object = vm.heap.add_object(hollow);
+    let unfilled =
+        Object { shape: Vm::EMPTY_SHAPE, role: Role::Unfilled { reads: 0 }, ..*vm.heap.object(blank) };
+    let object = vm.heap.add_object(unfilled);
     vm.heap.pin();
     vm.mirrors.note(object, shown);
     Ok(Value::Object(object))
 }
 
-/// Gives a hollow mirror its slots.
+/// Gives an unfilled mirror its slots.
 pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
     let blank = vm.mirrors.blanks[&discriminant(&reflected(vm, Value::Object(mirror)))];
     let Object { shape, slots, role, .. } = *vm.heap.object(blank);
@@ -143,13 +144,13 @@ pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
     record.role = role;
 }
 
-/// A property of a hollow mirror, or `None` if it has none of this name.
-pub(crate) fn property_of_hollow(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol) -> Result<Option<Value>> {
+/// A property of an unfilled mirror, or `None` if it has none of this name.
+pub(crate) fn property_of_unfilled(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol) -> Result<Option<Value>> {
     let this = Value::Object(mirror);
     let is_cheap = name == vm.words.annotations || name == vm.words.doc_comment || name == vm.words.name;
     // The first few reads of name, doc comment or annotations are answered from the syntax. Any other adds the slots.
     match &mut vm.heap.object_mut(mirror).role {
-        Role::Hollow { reads } if is_cheap && *reads < HOLLOW_READS => *reads += 1,
+        Role::Unfilled { reads } if is_cheap && *reads < UNFILLED_READS => *reads += 1,
         _ => {
             fill(vm, mirror);
             return vm.find_property(this, name);

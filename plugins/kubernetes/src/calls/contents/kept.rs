@@ -63,7 +63,7 @@ pub(super) async fn check_plan(
     };
     // Then the marks of the deleted objects themselves, whose refusal replaces that of a cascade.
     for (identity, live) in read_deleted(session, deletes).await {
-        let Some(Delete { index, .. }) = deletes.by_key.get(&Key::of(&identity)) else { continue };
+        let Some(Delete { index, .. }) = deletes.by_key.get(&Key::from_identity(&identity)) else { continue };
         if let Some(reason) = own_mark_refusal(&identity, &live) {
             findings.refusals.insert(*index, reason);
         }
@@ -99,7 +99,7 @@ pub(super) async fn check_delete(
         find_marked(session, deletes, Extent::Dependents).await?
     };
     // The object's own mark was checked above.
-    let managed = BTreeSet::from([Key::of(identity)]);
+    let managed = BTreeSet::from([Key::from_identity(identity)]);
     Ok(cascade_refusals(session, deletes, &managed, objects).await?.into_values().next())
 }
 
@@ -135,7 +135,7 @@ async fn cascade_refusals(
     let mut owners = Owners::new(session, deletes);
     let mut lost: BTreeMap<usize, Vec<(Identity, Mark)>> = BTreeMap::new();
     for (identity, live) in objects {
-        let key = Key::of(&identity);
+        let key = Key::from_identity(&identity);
         if managed.contains(&key) {
             continue;
         }
@@ -223,8 +223,8 @@ async fn find_marked(session: &Session, deletes: &Deletes, extent: Extent) -> Re
         objects.extend(search_in(session, deletes, String::new(), volumes).await?);
     }
     objects.retain(|(identity, live)| mark_of(identity, live).is_some());
-    objects.sort_by_cached_key(|(identity, _)| Key::of(identity));
-    objects.dedup_by_key(|(identity, _)| Key::of(identity));
+    objects.sort_by_cached_key(|(identity, _)| Key::from_identity(identity));
+    objects.dedup_by_key(|(identity, _)| Key::from_identity(identity));
     Ok(objects)
 }
 
@@ -389,7 +389,7 @@ fn cascade_refusal(objects: &[(Identity, Mark)], remedy: &str) -> Option<String>
 
 /// The command that removes a mark.
 fn unmark_command(identity: &Identity, mark: Mark) -> String {
-    let Key { group, kind, namespace, name } = Key::of(identity);
+    let Key { group, kind, namespace, name } = Key::from_identity(identity);
     let verb = if mark.field == Field::Label { "label" } else { "annotate" };
     let group = if group.is_empty() { String::new() } else { format!(".{group}") };
     let namespace = if namespace.is_empty() { String::new() } else { format!(" -n {namespace}") };

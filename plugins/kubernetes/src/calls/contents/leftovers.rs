@@ -38,21 +38,21 @@ pub(crate) struct Going {
 }
 
 impl Going {
-    pub(super) fn of(request: &ContentsRequest, deletes: &Deletes) -> Self {
+    pub(super) fn from_request(request: &ContentsRequest, deletes: &Deletes) -> Self {
         let deleted = request.objects.iter().filter(|object| object.fate != Fate::Remains);
         let mut objects: BTreeSet<Key> =
-            deleted.filter_map(identity_of).map(|identity| Key::of(&identity)).collect();
+            deleted.filter_map(identity_of).map(|identity| Key::from_identity(&identity)).collect();
         // No delete is sent for an object that a remaining resource also has.
         for (_, object) in request.with_fate(Fate::Remains).filter(|(_, object)| object.native_id.is_some()) {
             if let Some(identity) = identity_of(object) {
-                objects.remove(&Key::of(&identity));
+                objects.remove(&Key::from_identity(&identity));
             }
         }
         Self { objects, kinds: deletes.definitions.keys().cloned().collect() }
     }
 
     fn has(&self, identity: &Identity) -> bool {
-        let key = Key::of(identity);
+        let key = Key::from_identity(identity);
         self.objects.contains(&key) || self.kinds.contains(&(key.group, key.kind))
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    fn of(identity: &Identity) -> Self {
+    fn from_identity(identity: &Identity) -> Self {
         let Identity { api_version, kind, namespace, name, .. } = identity.clone();
         Self { group: group_of(&api_version).to_owned(), kind, namespace, name }
     }
@@ -45,7 +45,7 @@ impl Key {
 
 /// The order of a list that may be cut: the objects that no manifest can create again come first.
 fn data_first(identity: &Identity) -> (bool, bool, Key) {
-    (identity.kind != CLAIM, identity.kind != "Secret", Key::of(identity))
+    (identity.kind != CLAIM, identity.kind != "Secret", Key::from_identity(identity))
 }
 
 /// A deleted object.
@@ -80,15 +80,16 @@ impl Deletes {
             if let Some(used) = use_of(object) {
                 namespaces.push((index, used.namespace));
             } else if let Some(identity) = identity_of(object) {
-                let handover = Handover::of(&identity, &object.prior_properties, &object.desired_properties);
+                let handover =
+                    Handover::from_change(&identity, &object.prior_properties, &object.desired_properties);
                 deletes.add(session, Delete { index, identity, handover }).await?;
             }
         }
         // Whether a namespace stays depends on the other deletes.
-        let going = Going::of(request, &deletes);
+        let going = Going::from_request(request, &deletes);
         for (index, identity) in namespaces {
             // Several resources may share one namespace. Only the first of them stands for its deletion.
-            if deletes.by_key.contains_key(&Key::of(&identity)) {
+            if deletes.by_key.contains_key(&Key::from_identity(&identity)) {
                 deletes.spared.push(Contents::of(index));
             } else if let Some(contents) = shared::spared(session, request, index, &going).await? {
                 deletes.spared.push(contents);
@@ -101,7 +102,7 @@ impl Deletes {
 
     /// Adds a delete. A namespace or a CRD is also read, and indexed as a container if it exists.
     async fn add(&mut self, session: &Session, delete: Delete) -> Result<(), Failure> {
-        let key = Key::of(&delete.identity);
+        let key = Key::from_identity(&delete.identity);
         if key.is("", "Namespace") {
             if find(session, &delete.identity).await?.is_some() {
                 self.namespaces.insert(key.name.clone(), delete.index);
@@ -126,8 +127,12 @@ impl Deletes {
 
 /// The contents of each deleted object. It fails if the owners of a remaining object cannot be read.
 pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Result<Vec<Contents>, Failure> {
-    let managed: BTreeSet<Key> =
-        request.objects.iter().filter_map(identity_of).map(|identity| Key::of(&identity)).collect();
+    let managed: BTreeSet<Key> = request
+        .objects
+        .iter()
+        .filter_map(identity_of)
+        .map(|identity| Key::from_identity(&identity))
+        .collect();
     let deletes = Deletes::read(session, request).await?;
     // Start with an empty result for each delete.
     let mut all: BTreeMap<usize, Contents> =
@@ -165,7 +170,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
     let mut exposed = Vec::new();
     for (index, object) in request.with_fate(Fate::Remains) {
         let Some(identity) = identity_of(object) else { continue };
-        let key = Key::of(&identity);
+        let key = Key::from_identity(&identity);
         let mut containers = deletes.containers_of(&key);
         // One object has another id in each API version, and another type as a custom resource.
         let is_same_under_another_id = |delete: &usize| {
@@ -206,7 +211,7 @@ pub(crate) async fn check_unmarked(
     desired: &Json,
 ) -> Result<(), Failure> {
     let mut deletes = Deletes::default();
-    let handover = Handover::of(identity, prior, desired);
+    let handover = Handover::from_change(identity, prior, desired);
     deletes.add(session, Delete { index: 0, identity: identity.clone(), handover }).await?;
     match kept::check_delete(session, &deletes, identity).await? {
         Some(reason) => Err(Failure::new(Cause::Invalid, format!("{identity} was not deleted: {reason}"))),
@@ -216,7 +221,7 @@ pub(crate) async fn check_unmarked(
 
 /// How a resource relates to its namespace, as creator or as user; `None` unless it is an existing namespace resource.
 fn use_of(object: &ManagedObject) -> Option<NamespaceUse> {
-    NamespaceUse::of(&object.resource_type, object.native_id.as_ref()?)
+    NamespaceUse::from_id(&object.resource_type, object.native_id.as_ref()?)
 }
 
 /// Adds the managed object at an index of the request to the contents of each of these deletes.

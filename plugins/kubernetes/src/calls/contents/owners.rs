@@ -44,7 +44,7 @@ impl<'a> Owners<'a> {
     pub(super) async fn read(&mut self, objects: Vec<Identity>) -> Result<(), Failure> {
         let mut groups: BTreeMap<_, BTreeMap<String, Identity>> = BTreeMap::new();
         for identity in objects {
-            let key = Key::of(&identity);
+            let key = Key::from_identity(&identity);
             if !self.known.contains_key(&key) && !self.deletes.by_key.contains_key(&key) {
                 groups.entry((key.group, key.kind, key.namespace)).or_default().insert(key.name, identity);
             }
@@ -68,7 +68,7 @@ impl<'a> Owners<'a> {
             }),
             None => None,
         };
-        self.known.insert(Key::of(identity), links);
+        self.known.insert(Key::from_identity(identity), links);
         Ok(())
     }
 
@@ -79,11 +79,12 @@ impl<'a> Owners<'a> {
         prior: &Json,
         desired: &Json,
     ) -> Result<BTreeSet<usize>, Failure> {
-        let mut links = self.known.get(&Key::of(identity)).cloned().flatten().unwrap_or_default();
+        let mut links = self.known.get(&Key::from_identity(identity)).cloned().flatten().unwrap_or_default();
         // Judge the object as it will be after its update: the desired owners replace those declared before.
         if !desired.is_null() {
-            let released: Vec<Key> = self.owners_in(identity, prior).await?.iter().map(Key::of).collect();
-            links.owners.retain(|owner| !released.contains(&Key::of(owner)));
+            let released: Vec<Key> =
+                self.owners_in(identity, prior).await?.iter().map(Key::from_identity).collect();
+            links.owners.retain(|owner| !released.contains(&Key::from_identity(owner)));
             links.owners.extend(self.owners_in(identity, desired).await?);
             let is_retained = desired["spec"]["persistentVolumeReclaimPolicy"] == "Retain";
             links.bound_to =
@@ -93,7 +94,7 @@ impl<'a> Owners<'a> {
         let mut level: Vec<Identity> = links.all().cloned().collect();
         for _ in 0..MAX_DEPTH {
             self.read(level.clone()).await?;
-            let keys: BTreeSet<Key> = level.iter().map(Key::of).collect();
+            let keys: BTreeSet<Key> = level.iter().map(Key::from_identity).collect();
             let above = keys.iter().filter_map(|key| self.known.get(key)?.as_ref());
             level = above.flat_map(Links::all).cloned().collect();
         }
@@ -105,7 +106,7 @@ impl<'a> Owners<'a> {
         let Some(depth) = depth.checked_sub(1) else { return BTreeSet::new() };
         // The deletes that remove one owner: empty if the owner stays, and `None` if it does not exist.
         let of = |owner: &Identity| {
-            let key = Key::of(owner);
+            let key = Key::from_identity(owner);
             let mut causes = self.deletes.containers_of(&key);
             match (self.deletes.by_key.get(&key), self.known.get(&key)) {
                 (Some(delete), _) => {

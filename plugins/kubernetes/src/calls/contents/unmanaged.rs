@@ -105,7 +105,7 @@ async fn add_listed(
         };
         for (identity, live) in listed {
             let is_noise = !namespace.is_empty() && is_generated(&identity, &live);
-            if !is_noise && !managed.contains(&Key::of(&identity)) {
+            if !is_noise && !managed.contains(&Key::from_identity(&identity)) {
                 found.push(identity);
             }
         }
@@ -133,12 +133,13 @@ async fn add_claims(
     let mut names = Vec::new();
     for live in list_all(session, &claims_api(), namespace).await? {
         let claim = identity_in_list("v1", CLAIM, &live);
-        if !deletes.namespaces.contains_key(&claim.namespace) && !known.contains(&Key::of(&claim)) {
+        if !deletes.namespaces.contains_key(&claim.namespace) && !known.contains(&Key::from_identity(&claim))
+        {
             owners.record(&claim, Some(&live)).await?;
             for cause in owners.causes(&claim, &Json::Null, &Json::Null).await? {
                 all.entry(cause).and_modify(|contents| contents.add_unmanaged(claim.to_string()));
             }
-            known.insert(Key::of(&claim));
+            known.insert(Key::from_identity(&claim));
         }
         names.push(claim.name);
     }

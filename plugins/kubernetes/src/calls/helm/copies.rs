@@ -1,4 +1,4 @@
-//! Reads the values that a chart has looked up, and puts them in place of their stand-ins.
+//! Reads the values that a chart has looked up, and puts them in place of their placeholders.
 
 use super::identity_of;
 use crate::calls::find;
@@ -9,7 +9,7 @@ use crate::helm::generated_values::Entry;
 use crate::helm::generated_values::copies::{Copies, Source};
 use crate::helm::generated_values::pattern::Pattern;
 use crate::helm::generated_values::settle::Known;
-use crate::helm::situation::Address;
+use crate::helm::render_context::Address;
 use crate::object::is_our_data;
 use formwork_core_model::{Json, sha256_hex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +58,7 @@ impl Originals {
         })
     }
 
-    /// Replaces the stand-ins in an entry's pattern, and in its newly generated value.
+    /// Replaces the placeholders in an entry's pattern, and in its newly generated value.
     pub(super) fn fill(&self, entry: &mut Entry, known: &mut Known) -> Result<(), Failure> {
         let (Some(mut copies), Some(pattern)) = (entry.copies.clone(), entry.pattern.clone()) else {
             return Ok(());
@@ -107,20 +107,20 @@ impl Originals {
     }
 }
 
-/// An entry's pattern with the values of its sources; `None` if they are unlike their stand-ins.
+/// An entry's pattern with the values of its sources; `None` if they are unlike their placeholders.
 fn with_values(entry: &Entry, pattern: &Pattern, values: &[Vec<u8>]) -> Result<Option<Pattern>, Failure> {
-    let by_stand_in: BTreeMap<String, (&Source, &Vec<u8>)> = entry
+    let by_placeholder: BTreeMap<String, (&Source, &Vec<u8>)> = entry
         .sources()
         .iter()
         .zip(values)
-        .map(|(source, value)| (source.stand_in(), (source, value)))
+        .map(|(source, value)| (source.placeholder(), (source, value)))
         .collect();
-    if by_stand_in.values().any(|(source, value)| !source.admits(value)) {
+    if by_placeholder.values().any(|(source, value)| !source.admits(value)) {
         return Ok(None);
     }
     let mut unquoted = None;
     let filled = pattern.with_copies(&mut |occurrence| {
-        let (source, value) = *by_stand_in.get(&occurrence.stand_in)?;
+        let (source, value) = *by_placeholder.get(&occurrence.placeholder)?;
         if occurrence.needs_quotes(value) {
             unquoted = Some(source);
         }

@@ -15,7 +15,7 @@ use crate::helm::generated_values::{
     DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE, requests_of, secret_name,
 };
 use crate::helm::phase::Stage;
-use crate::helm::situation::{Address, ReleaseName};
+use crate::helm::render_context::{Address, ReleaseName};
 use crate::object::{DeclaredObject, Identity, Type, is_applied_by_us, is_our_data, items, manifest_of};
 use crate::schema::DECODED_DATA;
 use base64::Engine as _;
@@ -175,7 +175,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
     for old in &known.earlier {
         if old.kind == "Secret" && entries.iter().all(|entry| entry.key != old.key) {
             let stays = |live: Json| {
-                let is_declared = entries.iter().any(|entry| entry.is_in(&Address::of(&live)));
+                let is_declared = entries.iter().any(|entry| entry.is_in(&Address::from_object(&live)));
                 !is_declared && (is_kept(&live) || events(&live).is_some())
             };
             if live_object(session, old).await?.is_some_and(stays) {

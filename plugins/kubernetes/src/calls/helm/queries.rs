@@ -14,8 +14,8 @@ use crate::helm::annotations::hooks_of;
 use crate::helm::concealed::{conceal, is_hidden};
 use crate::helm::generated_values::{digest_of_patterns, requests_of};
 use crate::helm::phase::{Spec, Stage};
-use crate::helm::situation::{
-    Address, Answer, Digests, History, MESSAGE, Query, Recorded, ReleaseName, Situation, Standing, UNREAD,
+use crate::helm::render_context::{
+    Address, Answer, Digests, History, MESSAGE, Query, Recorded, ReleaseName, RenderContext, Standing, UNREAD,
 };
 use crate::object::{Identity, Type, items, text};
 use formwork_core_model::Json;
@@ -89,11 +89,11 @@ async fn history(session: &Session, release: &ReleaseName, shows_contents: bool)
     let last = record_of(session, release, Stage::After).await?;
     // Someone may have deleted the first record of a release that still runs.
     let Some(first) = first.as_ref().or(last.as_ref()) else { return Ok(History::default()) };
-    let (situation, fingerprint) = Recorded::parse(&first.spec.rendering)
-        .map(|recorded| (recorded.situation, recorded.fingerprint))
+    let (render_context, fingerprint) = Recorded::parse(&first.spec.rendering)
+        .map(|recorded| (recorded.render_context, recorded.fingerprint))
         .unzip();
-    let revision = match &situation {
-        Some(situation) => situation.upgrades + 1,
+    let revision = match &render_context {
+        Some(render_context) => render_context.upgrades + 1,
         None if first.taken_over_in.is_some() => releases::last_number(session, namespace, name).await?,
         None => 1,
     };
@@ -108,15 +108,16 @@ async fn history(session: &Session, release: &ReleaseName, shows_contents: bool)
     }
     // A rendering with real values can only be repeated while the release's Secret has its results.
     let mut copies = entries.iter().filter_map(|entry| entry.copies.as_ref());
-    let lacks_results = situation.as_ref().is_some_and(|situation| situation.derivation.is_some())
-        && !copies.any(|copies| Some(&copies.rendering) == fingerprint.as_ref());
+    let lacks_results =
+        render_context.as_ref().is_some_and(|render_context| render_context.derivation.is_some())
+            && !copies.any(|copies| Some(&copies.rendering) == fingerprint.as_ref());
     let has_outdated_copies =
         lacks_results || Originals::read(session, &entries).await?.have_changed(&entries);
-    let is_withheld = !shows_contents && situation.as_ref().is_some_and(Situation::is_private);
+    let is_withheld = !shows_contents && render_context.as_ref().is_some_and(RenderContext::is_private);
     Ok(History {
         standing: if is_installed { Standing::Installed } else { Standing::Unfinished },
         revision,
-        situation: situation.filter(|_| !is_withheld),
+        render_context: render_context.filter(|_| !is_withheld),
         is_withheld,
         requests,
         has_outdated_copies,

@@ -1,7 +1,7 @@
 //! Rewrites the calls of those template functions whose results differ between renderings.
 //!
-//! A stand-in is a template that returns a fixed value in place of a random one.
-//! Helm takes no functions from outside, so each call becomes an `include` of a stand-in: `randAlpha 8` becomes
+//! A placeholder is a template that returns a fixed value in place of a random one.
+//! Helm takes no functions from outside, so each call becomes an `include` of a placeholder: `randAlpha 8` becomes
 //! `list 8 | include "formwork.randAlpha"`. That also works for a call whose last argument comes through a pipe.
 
 use super::copies::{IN_YAML, PREFIX};
@@ -11,9 +11,9 @@ use std::fmt::Write as _;
 /// The text with which a [probe](Run::Probe) fails.
 pub(crate) const DOUBT: &str = "formwork-probe-is-in-doubt";
 
-/// The definitions of the stand-ins.
-const STAND_INS: &str = include_str!("stand_ins.tpl");
-/// The stand-in of `tpl`, which rewrites the calls in its string.
+/// The definitions of the placeholders.
+const PLACEHOLDERS: &str = include_str!("placeholders.tpl");
+/// The placeholder of `tpl`, which rewrites the calls in its string.
 const OF_TPL: &str = include_str!("strings.tpl");
 /// Takes the place of a function's name in the rewriting of unlisted functions.
 const ANY_NAME: &str = "ANY-NAME";
@@ -56,24 +56,24 @@ pub(crate) enum Scope {
     Order,
     /// All whose results are random or depend on the time.
     All,
-    /// `lookup`, and the functions that would hide or inspect the stand-ins of its values.
-    Lookups { with_fail: bool, has_stand_ins: bool },
+    /// `lookup`, and the functions that would hide or inspect the placeholders of its values.
+    Lookups { with_fail: bool, has_placeholders: bool },
 }
 
 impl Scope {
-    /// The start of the names of its stand-ins. A view for lookups can be inside another view.
+    /// The start of the names of its placeholders. A view for lookups can be inside another view.
     pub(super) fn prefix(self) -> &'static str {
         if matches!(self, Self::Lookups { .. }) { "formwork.lookups." } else { "formwork." }
     }
 }
 
-/// The stand-ins of one rendering.
+/// The placeholders of one rendering.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Run {
     First,
     /// They differ from the first ones in every character and in every part of a date.
     Second,
-    /// The first ones, but it fails at a call whose real result may equal its stand-in, such as a day of the week.
+    /// The first ones, but it fails at a call whose real result may equal its placeholder, such as a day of the week.
     Probe,
 }
 
@@ -90,7 +90,7 @@ struct Call {
 pub(super) struct Rewriter {
     pub(super) scope: Scope,
     calls: Vec<Call>,
-    /// The rewriting of any other function that is not harmless, if looked-up values have stand-ins.
+    /// The rewriting of any other function that is not harmless, if looked-up values have placeholders.
     unlisted: Option<Call>,
 }
 
@@ -116,9 +116,9 @@ impl Rewriter {
         };
         // `tpl` can hide any call.
         let mut calls = vec![with_arguments(("tpl", ""))];
-        if let Scope::Lookups { with_fail, has_stand_ins } = scope {
+        if let Scope::Lookups { with_fail, has_placeholders } = scope {
             calls.push(with_result("lookup"));
-            if has_stand_ins {
+            if has_placeholders {
                 calls.extend(
                     ["sha1sum", "sha256sum", "trunc", "urlquery"].map(|name| with_arguments((name, ""))),
                 );
@@ -142,7 +142,7 @@ impl Rewriter {
                 [("uuidv4", ""), ("now", " | toDate `2006-01-02T15:04:05Z07:00`")].map(without_arguments),
             );
         }
-        let unlisted = matches!(scope, Scope::Lookups { has_stand_ins: true, .. }).then(|| Call {
+        let unlisted = matches!(scope, Scope::Lookups { has_placeholders: true, .. }).then(|| Call {
             name: ANY_NAME,
             start: format!("list ($formwork# := dict) `{ANY_NAME}`"),
             end: format!(" | include `{prefix}spread` | get $formwork#"),
@@ -150,8 +150,8 @@ impl Rewriter {
         Self { scope, calls, unlisted }
     }
 
-    /// The template that defines the stand-ins.
-    pub(super) fn stand_ins(&self, run: Run) -> String {
+    /// The template that defines the placeholders.
+    pub(super) fn placeholders(&self, run: Run) -> String {
         let mut table = String::new();
         for Call { name, start, end } in &self.calls {
             _ = write!(table, " \"{name}\" (list \"{start}\" \"{end}\")");
@@ -168,9 +168,9 @@ impl Rewriter {
         }
         let doubt = if run == Run::Probe { format!("fail `{DOUBT}`") } else { "``".to_owned() };
         let own = if matches!(self.scope, Scope::Lookups { .. }) {
-            [include_str!("../inspections.tpl"), lookups::STAND_INS].concat()
+            [include_str!("../inspections.tpl"), lookups::PLACEHOLDERS].concat()
         } else {
-            STAND_INS.to_owned()
+            PLACEHOLDERS.to_owned()
         };
         [own.as_str(), OF_TPL]
             .concat()
@@ -214,7 +214,7 @@ impl Rewriter {
             let (token, rest) = text.split_at(token_length(text));
             text = rest;
             let is_last = token.ends_with("}}");
-            // The call's arguments end here, so the pipe into its stand-in follows.
+            // The call's arguments end here, so the pipe into its placeholder follows.
             if is_last || token == "|" || token == ")" {
                 output.push_str(&std::mem::take(&mut end));
             }
@@ -316,7 +316,7 @@ mod tests {
 
     #[test]
     fn a_function_that_is_not_known_to_be_harmless_is_checked() {
-        let rewriter = Rewriter::new(Scope::Lookups { with_fail: false, has_stand_ins: true });
+        let rewriter = Rewriter::new(Scope::Lookups { with_fail: false, has_placeholders: true });
         assert_eq!(rewriter.rewrite("{{ if not nil }}{{ default 1e3 $a.b | quote }}{{ end }}"), None);
         assert_eq!(
             rewriter.rewrite("{{ .a | later -1 (list `| )` 2).b -}}").unwrap().replace("$formwork0", "$m"),

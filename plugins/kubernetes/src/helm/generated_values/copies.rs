@@ -1,7 +1,7 @@
-//! The values that a chart copies with `lookup`. The chart gets a stand-in for each, a word that identifies the
+//! The values that a chart copies with `lookup`. The chart gets a placeholder for each, a word that identifies the
 //! value, and only the plugin replaces that word, wherever the chart has put it. No I/O.
 
-use crate::helm::situation::Address;
+use crate::helm::render_context::Address;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{Json, sha256_hex};
@@ -12,7 +12,7 @@ use sha1::{Digest as _, Sha1};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-/// The start of a stand-in, and the number of hexadecimal digits that follow it.
+/// The start of a placeholder, and the number of hexadecimal digits that follow it.
 pub(crate) const PREFIX: &str = "FormworkCopy";
 const DIGITS: usize = 12;
 /// The letter that `toYaml` adds to that start.
@@ -25,13 +25,13 @@ const MARK_END: &str = "FWEND";
 /// The characters that Go's `urlquery` escapes.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// Gives the value of a stand-in; with `None`, the stand-in stays.
+/// Gives the value of a placeholder; with `None`, the placeholder stays.
 pub(crate) type Replace<'a> = &'a mut dyn FnMut(&Occurrence) -> Option<Vec<u8>>;
 
-/// A stand-in within a text.
+/// A placeholder within a text.
 pub(crate) struct Occurrence {
-    /// See [`Source::stand_in`].
-    pub(crate) stand_in: String,
+    /// See [`Source::placeholder`].
+    pub(crate) placeholder: String,
     /// The start of its line, if `toYaml` has printed it there without escapes.
     yaml_before: Option<String>,
 }
@@ -41,7 +41,7 @@ impl Occurrence {
         self.yaml_before.is_some()
     }
 
-    /// Whether `toYaml` may have printed this value in another style than its stand-in.
+    /// Whether `toYaml` may have printed this value in another style than its placeholder.
     pub(crate) fn needs_quotes(&self, value: &[u8]) -> bool {
         const KEYWORDS: [&str; 10] = ["true", "false", "yes", "no", "on", "off", "y", "n", "null", "~"];
         let Some(before) = &self.yaml_before else { return false };
@@ -56,7 +56,7 @@ impl Occurrence {
     }
 }
 
-/// All that a stand-in shows of its value.
+/// All that a placeholder shows of its value.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Shape {
@@ -69,7 +69,7 @@ enum Shape {
 }
 
 impl Shape {
-    fn of(value: &[u8]) -> Self {
+    fn from_value(value: &[u8]) -> Self {
         if value.iter().all(|byte| byte.is_ascii_graphic() && !b",\"'\\".contains(byte)) {
             Self::Word
         } else if value.trim_ascii_start() == value {
@@ -79,7 +79,7 @@ impl Shape {
         }
     }
 
-    /// The text before a stand-in's digits. Each layer of escapes doubles the backslashes, and so can be counted.
+    /// The text before a placeholder's digits. Each layer of escapes doubles the backslashes, and so can be counted.
     fn sign(self) -> &'static str {
         match self {
             Self::Word => "",
@@ -168,11 +168,11 @@ impl Source {
 
     /// Whether a value has the shape that the chart was shown.
     pub(crate) fn admits(&self, value: &[u8]) -> bool {
-        Shape::of(value) <= self.shape
+        Shape::from_value(value) <= self.shape
     }
 
-    /// Its stand-in, without the signs between the start and the digits.
-    pub(crate) fn stand_in(&self) -> String {
+    /// Its placeholder, without the signs between the start and the digits.
+    pub(crate) fn placeholder(&self) -> String {
         format!("{PREFIX}{}", &sha256_hex(json!(self).to_string().as_bytes())[..DIGITS])
     }
 
@@ -204,7 +204,7 @@ fn contents(object: &Address, pointer: &str, value: &str) -> Vec<u8> {
 
 /// The text that a chart gets for a field, whose values are added to `sources`. It shows only whether the field is
 /// empty, the number of items in a list, the [`Shape`] of each, and the white space at its end.
-pub(crate) fn stand_in_for(
+pub(crate) fn placeholder_for(
     object: &Address,
     pointer: &str,
     value: &str,
@@ -219,7 +219,7 @@ pub(crate) fn stand_in_for(
     let mut words = Vec::new();
     if !body.is_empty() {
         for (item, value) in items.iter().enumerate() {
-            let shape = Shape::of(value);
+            let shape = Shape::from_value(value);
             let source = Source {
                 object: object.clone(),
                 pointer: pointer.to_owned(),
@@ -227,7 +227,7 @@ pub(crate) fn stand_in_for(
                 items: items.len(),
                 shape,
             };
-            let mut word = source.stand_in();
+            let mut word = source.placeholder();
             word.insert_str(PREFIX.len(), shape.sign());
             words.push(word);
             sources.push(source);
@@ -237,7 +237,7 @@ pub(crate) fn stand_in_for(
     if is_encoded(object, pointer) { STANDARD.encode(text) } else { text }
 }
 
-/// The texts of which each stand-in and each mark has one, within up to two layers of base64.
+/// The texts of which each placeholder and each mark has one, within up to two layers of base64.
 pub(crate) static SPELLINGS: LazyLock<Vec<String>> = LazyLock::new(|| {
     // The encoding depends on the position within a group of three bytes.
     let encodings = |text: &str| [0, 1, 2].map(|start| STANDARD.encode(&text[start..start + 9]));
@@ -249,22 +249,22 @@ pub(crate) static SPELLINGS: LazyLock<Vec<String>> = LazyLock::new(|| {
     all
 });
 
-/// Whether a text has a stand-in, even one that cannot be replaced.
-pub(crate) fn has_stand_in(text: &str) -> bool {
+/// Whether a text has a placeholder, even one that cannot be replaced.
+pub(crate) fn has_placeholder(text: &str) -> bool {
     SPELLINGS.iter().any(|spelling| text.contains(spelling))
 }
 
-/// The stand-ins that a text is made from, in order and with repeats.
-pub(crate) fn stand_ins_in(text: &str) -> Vec<String> {
+/// The placeholders that a text is made from, in order and with repeats.
+pub(crate) fn placeholders_in(text: &str) -> Vec<String> {
     let mut found = Vec::new();
     replaced(text, &mut |occurrence| {
-        found.push(occurrence.stand_in.clone());
+        found.push(occurrence.placeholder.clone());
         None
     });
     found
 }
 
-/// The text that the chart would have printed with the values of its stand-ins.
+/// The text that the chart would have printed with the values of its placeholders.
 pub(crate) fn replaced(text: &str, replace: Replace<'_>) -> Vec<u8> {
     let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/".contains(byte);
     let bytes = text.as_bytes();
@@ -273,7 +273,8 @@ pub(crate) fn replaced(text: &str, replace: Replace<'_>) -> Vec<u8> {
     while at < bytes.len() {
         let mut found = None;
         if bytes[at] == b'F' {
-            found = of_mark(&text[at..], replace).or_else(|| of_stand_in(&text[..at], &text[at..], replace));
+            found =
+                of_mark(&text[at..], replace).or_else(|| of_placeholder(&text[..at], &text[at..], replace));
         }
         if found.is_none() && is_of_word(&bytes[at]) && !bytes[..at].last().is_some_and(is_of_word) {
             let length = bytes[at..].iter().take_while(|byte| is_of_word(byte)).count().next_multiple_of(4);
@@ -310,7 +311,7 @@ fn of_mark(text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
     let argument = if name.starts_with("Sha") {
         // A checksum of YAML only has to change with its inputs, so their quotes do not matter.
         within(encoded, &mut |found| {
-            replace(&Occurrence { stand_in: found.stand_in.clone(), yaml_before: None })
+            replace(&Occurrence { placeholder: found.placeholder.clone(), yaml_before: None })
         })?
     } else {
         within(encoded, replace)?
@@ -333,8 +334,8 @@ fn truncated(arguments: &str) -> Option<&str> {
     if length < 0 { text.get(text.len() - kept..) } else { text.get(..kept) }
 }
 
-/// The length of the stand-in that begins a text, and its value, escaped and indented as the stand-in is.
-fn of_stand_in(before: &str, text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
+/// The length of the placeholder that begins a text, and its value, escaped and indented as the placeholder is.
+fn of_placeholder(before: &str, text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
     let signed = text.strip_prefix(PREFIX)?;
     let rest = signed.trim_start_matches([IN_YAML, 'X', 'W', '\\']);
     let signs = &signed[..signed.len() - rest.len()];
@@ -343,7 +344,7 @@ fn of_stand_in(before: &str, text: &str, replace: Replace<'_>) -> Option<(usize,
     let starts_line = line.trim().is_empty();
     let is_in_yaml = signs.contains(IN_YAML) && escapes == 0 && !starts_line;
     let occurrence = Occurrence {
-        stand_in: format!("{PREFIX}{}", rest.get(..DIGITS)?),
+        placeholder: format!("{PREFIX}{}", rest.get(..DIGITS)?),
         yaml_before: is_in_yaml.then(|| line.to_owned()),
     };
     let value = match String::from_utf8(replace(&occurrence)?) {
@@ -365,15 +366,15 @@ fn escaped(text: &str) -> String {
 mod tests {
     use super::*;
 
-    /// What becomes of a template of the stand-in for a Secret's value.
+    /// What becomes of a template of the placeholder for a Secret's value.
     fn copied(value: &[u8], template: impl Fn(&str) -> String) -> String {
         let encoded = STANDARD.encode(value);
         let live = json!({"apiVersion": "v1", "kind": "Secret", "data": {"a": encoded}});
         let mut sources = Vec::new();
-        let seen = stand_in_for(&Address::of(&live), "/data/a", &encoded, &mut sources);
+        let seen = placeholder_for(&Address::from_object(&live), "/data/a", &encoded, &mut sources);
         let text = template(&String::from_utf8(STANDARD.decode(seen).unwrap()).unwrap());
         let mut read = |found: &Occurrence| {
-            sources.iter().find(|source| source.stand_in() == found.stand_in)?.value_in(&live)
+            sources.iter().find(|source| source.placeholder() == found.placeholder)?.value_in(&live)
         };
         String::from_utf8(replaced(&text, &mut read)).unwrap()
     }
@@ -391,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_quoted_indented_and_encoded_as_its_stand_in_is() {
+    fn a_value_is_quoted_indented_and_encoded_as_its_placeholder_is() {
         assert_eq!(copied(b"a\"b", |word| json!({ "p": word }).to_string()), r#"{"p":"a\"b"}"#);
         assert_eq!(copied(br"a\b", |word| format!("p=\"{word}\"")), r#"p="a\b""#);
         assert_eq!(copied(b"a\nb\n", |word| format!("key: |\n  {word}")), "key: |\n  a\n  b\n");

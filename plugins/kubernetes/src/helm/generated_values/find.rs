@@ -1,11 +1,11 @@
 //! Finds the generated fields of a chart, such as random passwords, by comparing two renderings. In each, the random
-//! and time-dependent functions are replaced by different stand-ins, which return fixed values.
+//! and time-dependent functions are replaced by different placeholders, which return fixed values.
 
 use super::copies::{Copies, Source};
 use super::groups::groups;
 use super::pattern::Pattern;
 use super::{Entry, Nature, recorded_request, request_names, stored_text};
-use crate::helm::situation::Address;
+use crate::helm::render_context::Address;
 use crate::object::{group_of, text};
 use formwork_core_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
 use serde_json::json;
@@ -22,12 +22,14 @@ pub(crate) struct Field {
 }
 
 impl Field {
-    /// The fields that differ between the renderings with the first and with the second stand-ins.
+    /// The fields that differ between the renderings with the first and with the second placeholders.
     pub(crate) fn all(first: &[Json], second: &[Json]) -> Vec<Self> {
         let field = |(object, path): (usize, Path)| {
             let values = [first, second].map(|objects| path.get(&objects[object]));
             let (pattern, is_json) = match values {
-                [Some(Json::String(own)), Some(Json::String(other))] => (Pattern::of(own, other), false),
+                [Some(Json::String(own)), Some(Json::String(other))] => {
+                    (Pattern::from_renderings(own, other), false)
+                }
                 _ => (Pattern::opaque(sha256_hex(&canonical_bytes(&json!(values)))), true),
             };
             tracing::debug!(
@@ -122,7 +124,7 @@ pub(crate) struct ReleaseContext<'a> {
     pub(crate) regenerate: &'a BTreeMap<String, String>,
     /// See [`Entry::revision`].
     pub(crate) revision: Option<&'a str>,
-    /// The looked-up values, by their stand-ins.
+    /// The looked-up values, by their placeholders.
     pub(crate) sources: BTreeMap<String, &'a Source>,
     /// See [`Copies::rendering`].
     pub(crate) fingerprint: &'a str,
@@ -131,7 +133,7 @@ pub(crate) struct ReleaseContext<'a> {
 impl ReleaseContext<'_> {
     /// The looked-up values that a field is made from, if there are any.
     fn copies(&self, field: &Field) -> Option<Copies> {
-        let used = BTreeSet::from_iter(field.pattern.stand_ins());
+        let used = BTreeSet::from_iter(field.pattern.placeholders());
         let sources: Vec<Source> =
             used.iter().filter_map(|word| self.sources.get(word).copied()).cloned().collect();
         (!sources.is_empty()).then(|| Copies::new(self.fingerprint, sources, self.addresses))

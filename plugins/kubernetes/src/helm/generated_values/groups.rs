@@ -26,7 +26,7 @@ struct Contents {
 
 impl Contents {
     /// Extracts the generated parts of a field's value, with their keys, password hashes and checksums.
-    fn of(field: &Field, value: &str, is_of_pods: bool) -> Self {
+    fn from_field(field: &Field, value: &str, is_of_pods: bool) -> Self {
         let mut parts = field.pattern.distinctive_parts(value);
         let encoded = |part: &String| decoded_word(part).filter(|text| text.len() >= SHORTEST_WITHIN);
         let within: Vec<String> = parts.iter().filter_map(encoded).collect();
@@ -65,7 +65,7 @@ impl Contents {
 /// its signature. `values` are those of one rendering.
 pub(super) fn groups(fields: &[Field], values: &[String], are_of_pods: &[bool]) -> Vec<usize> {
     let contents: Vec<Contents> =
-        (0..fields.len()).map(|at| Contents::of(&fields[at], &values[at], are_of_pods[at])).collect();
+        (0..fields.len()).map(|at| Contents::from_field(&fields[at], &values[at], are_of_pods[at])).collect();
     let mut groups: Vec<usize> = (0..fields.len()).collect();
     for (later, own) in contents.iter().enumerate() {
         for (earlier, other) in contents[..later].iter().enumerate() {

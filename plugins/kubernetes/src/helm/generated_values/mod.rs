@@ -1,6 +1,6 @@
 //! The values that a chart generates, such as passwords, certificates and timestamps.
 //!
-//! The client finds them by rendering the chart with stand-ins (fixed results) for the functions that generate
+//! The client finds them by rendering the chart with placeholders (fixed results) for the functions that generate
 //! them, and replaces each with a reference into one Secret of the release. The plugin fills that Secret once, from the
 //! live objects or else from one rendering, so the values fit together even if the first apply is interrupted, and
 //! every clone of the project gets the same ones. Each value is stored with its pattern (its fixed text and its
@@ -8,7 +8,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `calls.rs`, `stand_ins.tpl`, `strings.tpl`, `view.rs` | a private view of the chart that calls the stand-ins |
+//! | `calls.rs`, `placeholders.tpl`, `strings.tpl`, `view.rs` | a private view of the chart that calls the placeholders |
 //! | `pattern.rs`, `pem.rs` | the fixed text and the generated parts of a field; the contents of certificates |
 //! | `find.rs`, `groups.rs` | from the renderings to the entries |
 //! | `copies.rs`, `traces.rs` | the values that `lookup` finds, and the fields that are made from them |
@@ -24,7 +24,7 @@ pub(crate) mod settle;
 pub(crate) mod traces;
 pub(crate) mod view;
 
-use super::situation::Address;
+use super::render_context::Address;
 use crate::object::items;
 use copies::{Copies, Source};
 use formwork_core_model::{Json, sha256_hex};

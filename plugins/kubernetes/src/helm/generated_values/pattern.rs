@@ -1,10 +1,10 @@
-//! The fixed text and the generated parts of a field, as two renderings with different stand-ins show them.
+//! The fixed text and the generated parts of a field, as two renderings with different placeholders show them.
 //!
-//! A stand-in is a fixed value that replaces the result of a random or time-dependent template function. A pattern
+//! A placeholder is a fixed value that replaces the result of a random or time-dependent template function. A pattern
 //! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
 //! secrets, and so have no `Debug`.
 
-use super::copies::{Replace, replaced, stand_ins_in};
+use super::copies::{Replace, placeholders_in, replaced};
 use super::pem::CertificateSubject;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::HashSet;
 
-/// The texts around the JSON with which `stand_ins.tpl` describes a key, a certificate or a hash.
+/// The texts around the JSON with which `placeholders.tpl` describes a key, a certificate or a hash.
 const MARK_START: &str = "FWMARK";
 const MARK_END: &str = "FWEND";
 /// The start of a hash of `bcrypt`, its cost, and the length of the salt and the digest that follow.
@@ -36,7 +36,7 @@ pub(crate) struct Pattern {
     parts: Vec<Part>,
 }
 
-/// A part of a field. A `digest` is that of its two stand-ins.
+/// A part of a field. A `digest` is that of its two placeholders.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 enum Part {
@@ -64,11 +64,11 @@ enum Part {
     },
 }
 
-/// The relation between the two stand-ins' texts in one place.
+/// The relation between the two placeholders' texts in one place.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Relation {
     Same,
-    /// They are the letters of a random string's stand-ins.
+    /// They are the letters of a random string's placeholders.
     Letters,
     Marks,
     Other,
@@ -81,13 +81,13 @@ struct Span {
 }
 
 impl Pattern {
-    /// The pattern of a field that has these texts with the first and with the second stand-ins.
-    pub(crate) fn of(first: &str, second: &str) -> Self {
+    /// The pattern of a field that has these texts with the first and with the second placeholders.
+    pub(crate) fn from_renderings(first: &str, second: &str) -> Self {
         if let Some((first, second)) = decoded(first).zip(decoded(second)) {
-            let inner = Self::of(&first, &second);
+            let inner = Self::from_renderings(&first, &second);
             return Self { layers: inner.layers + 1, ..inner };
         }
-        Self { layers: 0, parts: spans(first, second).into_iter().map(Part::of).collect() }
+        Self { layers: 0, parts: spans(first, second).into_iter().map(Part::from_span).collect() }
     }
 
     /// The pattern of a field of which nothing is known but a digest of its inputs.
@@ -100,7 +100,7 @@ impl Pattern {
         Self { layers: 0, parts: vec![Part::Text(text.to_owned())] }
     }
 
-    /// The pattern with values in place of the stand-ins that `lookup` has returned; `None` if one is not text where
+    /// The pattern with values in place of the placeholders that `lookup` has returned; `None` if one is not text where
     /// it has to be.
     pub(crate) fn with_copies(&self, replace: Replace<'_>) -> Option<Self> {
         let mut filled = self.clone();
@@ -112,12 +112,12 @@ impl Pattern {
         Some(filled)
     }
 
-    /// The stand-ins that [`with_copies`](Self::with_copies) replaces, in order and with repeats.
-    pub(crate) fn stand_ins(&self) -> Vec<String> {
+    /// The placeholders that [`with_copies`](Self::with_copies) replaces, in order and with repeats.
+    pub(crate) fn placeholders(&self) -> Vec<String> {
         let mut found = Vec::new();
         for part in &self.parts {
             if let Part::Text(text) | Part::Hash { password: text } = part {
-                found.extend(stand_ins_in(text));
+                found.extend(placeholders_in(text));
             }
         }
         found
@@ -307,7 +307,7 @@ impl Pattern {
 
 impl Part {
     /// Classifies a span as fixed text or as one kind of generated part.
-    fn of(span: Span) -> Self {
+    fn from_span(span: Span) -> Self {
         let Span { relation, first, second } = span;
         if relation == Relation::Same {
             return Self::Text(first);
@@ -337,7 +337,7 @@ impl Part {
             return Self::Lines { digest };
         }
         let length = first.chars().count();
-        // In the second rendering, the stand-ins of random letters consist of `K`.
+        // In the second rendering, the placeholders of random letters consist of `K`.
         let shortest = if second.chars().all(|letter| letter.eq_ignore_ascii_case(&'k')) {
             DISTINCTIVE_LETTERS
         } else if relation == Relation::Letters {
@@ -451,7 +451,7 @@ fn pieces(mut text: &str) -> Vec<&str> {
     pieces
 }
 
-/// Aligns the two texts of a field. A checksum's stand-ins agree in some characters, so a word that differs in anything but
+/// Aligns the two texts of a field. A checksum's placeholders agree in some characters, so a word that differs in anything but
 /// the letters of random strings differs as a whole.
 fn spans(first: &str, second: &str) -> Vec<Span> {
     let own = pieces(first);
@@ -470,7 +470,7 @@ fn spans(first: &str, second: &str) -> Vec<Span> {
         add_span(&mut spans, Relation::Same, &after, &after);
         return spans;
     }
-    // These pairs are the characters that `stand_ins.tpl` prints for random strings in the two renderings.
+    // These pairs are the characters that `placeholders.tpl` prints for random strings in the two renderings.
     let is_letter = |pair: (char, char)| {
         matches!(pair, ('w'..='z' | 'W'..='Z', 'k' | 'K') | ('7', '3')) || pair.0 == pair.1
     };
@@ -529,7 +529,7 @@ pub(super) mod tests {
             };
             text.split('#').enumerate().map(piece).collect::<String>()
         };
-        Pattern::of(&with("z", "2002-03-05 5:06"), &with("k", "2003-12-24 23:47"))
+        Pattern::from_renderings(&with("z", "2002-03-05 5:06"), &with("k", "2003-12-24 23:47"))
     }
 
     fn carried(earlier: &str, value: &str, wanted: &str) -> Option<String> {
@@ -551,7 +551,7 @@ pub(super) mod tests {
     #[test]
     fn base64_is_opened_and_a_checksum_is_not() {
         let of = |stage: &str, wrap: fn(String) -> String| {
-            Pattern::of(&wrap(format!("{stage}:zzzz")), &wrap(format!("{stage}:kkkk")))
+            Pattern::from_renderings(&wrap(format!("{stage}:zzzz")), &wrap(format!("{stage}:kkkk")))
         };
         let encode: fn(String) -> String = |text| STANDARD.encode(text);
         let value = STANDARD.encode("old:r4nd");

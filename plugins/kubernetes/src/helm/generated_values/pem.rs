@@ -60,7 +60,7 @@ pub(crate) struct Keys {
 
 impl Keys {
     /// Those in the generated parts of a value.
-    pub(crate) fn of(pattern: &Pattern, value: &str) -> Self {
+    pub(crate) fn from_pattern(pattern: &Pattern, value: &str) -> Self {
         let mut keys = Self::default();
         keys.add(&pattern.distinctive_parts(value).concat());
         keys

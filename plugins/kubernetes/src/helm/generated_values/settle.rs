@@ -270,7 +270,7 @@ fn follow_copies(
     if let Some(copies) = entry.copies.as_ref().filter(|copies| copies.is_derived) {
         let has_other_inputs = pattern.hides_inputs()
             && old.is_some_and(|old| old.pattern.as_ref() != Some(&pattern.sealed(value)));
-        if has_other_inputs || !copies.issuers.is_subset(&Keys::of(pattern, value).issuers) {
+        if has_other_inputs || !copies.issuers.is_subset(&Keys::from_pattern(pattern, value).issuers) {
             return None;
         }
     }
@@ -461,7 +461,7 @@ const SHORTEST_WORD: usize = 8;
 pub(crate) struct Held(BTreeSet<String>);
 
 impl Held {
-    pub(crate) fn of(objects: &[Json]) -> Self {
+    pub(crate) fn from_objects(objects: &[Json]) -> Self {
         let mut held = Self::default();
         for object in objects.iter().filter(|object| object["kind"] != "CustomResourceDefinition") {
             for_each_text(object, &mut |text| held.add(text));
@@ -575,7 +575,7 @@ mod tests {
     fn a_value_that_the_new_objects_still_have_is_not_lost() {
         let mut known = applied(entry("a", "********"), "0ldValue");
         assert!(values(&[entry("c", "***")], &known).is_err());
-        let held = Held::of(&[serde_json::json!({"args": ["--id=0ldValue"]})]);
+        let held = Held::from_objects(&[serde_json::json!({"args": ["--id=0ldValue"]})]);
         known.drawn.insert(HELD.to_owned(), held.into_text());
         assert_eq!(values(&[entry("c", "***")], &known).unwrap(), ["new"]);
     }

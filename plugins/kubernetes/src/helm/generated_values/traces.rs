@@ -1,16 +1,16 @@
 //! Finds the fields that a chart makes from the values that it looks up. No I/O.
 
-use super::copies::{Source, has_stand_in, replaced, stand_ins_in};
+use super::copies::{Source, has_placeholder, placeholders_in, replaced};
 use super::find::{Field, is_generated};
 use super::pattern::Pattern;
 use crate::helm::inspections::Inspection;
 use crate::helm::phase::described;
-use crate::helm::situation::Address;
+use crate::helm::render_context::Address;
 use crate::manifests::Manifest;
 use crate::object::SECRET_FIELDS;
 use formwork_core_model::{Json, Path, sha256_hex};
 
-/// Adds the fields that have stand-ins for looked-up values. `expected` are the objects as they are rendered without
+/// Adds the fields that have placeholders for looked-up values. `expected` are the objects as they are rendered without
 /// chance. A field with the pattern `unexplained` may be made from any value.
 ///
 /// # Errors
@@ -24,11 +24,11 @@ pub(crate) fn add_copies(
     for field in &mut *fields {
         let object = &mut objects[field.object].object;
         let text = field.value(expected).unwrap_or_default();
-        let in_text = stand_ins_in(&text);
+        let in_text = placeholders_in(&text);
         let real = field.path.get(object).and_then(Json::as_str);
         let is_regular = real.is_some_and(|real| field.pattern.matches(real));
-        // A part that mixes a random value with a stand-in cannot be taken apart again.
-        let is_traced = in_text.is_empty() || is_regular && in_text == field.pattern.stand_ins();
+        // A part that mixes a random value with a placeholder cannot be taken apart again.
+        let is_traced = in_text.is_empty() || is_regular && in_text == field.pattern.placeholders();
         if is_traced && unexplained != Some(&field.pattern) {
             continue;
         }
@@ -39,7 +39,7 @@ pub(crate) fn add_copies(
         };
         // Such a checksum only has to change with its inputs.
         let first = field.pattern.digest();
-        field.pattern = Pattern::of(&first, &sha256_hex(first.as_bytes()));
+        field.pattern = Pattern::from_renderings(&first, &sha256_hex(first.as_bytes()));
         field.is_json = false;
         *value = first.into();
     }
@@ -51,10 +51,10 @@ pub(crate) fn add_copies(
 }
 
 fn untraced(object: &Json, path: &Path, text: &str) -> Inspection {
-    Inspection { purpose: format!("`{path}` of {}", described(object)), stand_ins: stand_ins_in(text) }
+    Inspection { purpose: format!("`{path}` of {}", described(object)), placeholders: placeholders_in(text) }
 }
 
-/// Adds the strings within a value that have stand-ins and nothing random. Fails with a text whose stand-in would stay.
+/// Adds the strings within a value that have placeholders and nothing random. Fails with a text whose placeholder would stay.
 fn add_literals<'v>(
     object: usize,
     value: &'v Json,
@@ -65,7 +65,8 @@ fn add_literals<'v>(
         Json::String(text) => {
             let rest = replaced(text, &mut |_| Some(Vec::new()));
             let is_copy = rest != text.as_bytes();
-            if has_stand_in(&String::from_utf8_lossy(&rest)) || is_copy && path.pointer() == "/metadata/name"
+            if has_placeholder(&String::from_utf8_lossy(&rest))
+                || is_copy && path.pointer() == "/metadata/name"
             {
                 return Err((path.clone(), text.as_str()));
             }
@@ -80,7 +81,7 @@ fn add_literals<'v>(
         }
         Json::Object(members) => {
             for (key, member) in members {
-                if has_stand_in(key) {
+                if has_placeholder(key) {
                     return Err((path.clone(), key.as_str()));
                 }
                 add_literals(object, member, &path.key(key.as_str()), fields)?;
@@ -97,10 +98,10 @@ fn add_literal(object: usize, path: &Path, text: &str, fields: &mut Vec<Field>) 
     }
 }
 
-/// Adds the fields that release 0.4.0 has [pinned](crate::helm::Situation::pinned), so that its rendering can be repeated.
+/// Adds the fields that release 0.4.0 has [pinned](crate::helm::RenderContext::pinned), so that its rendering can be repeated.
 pub(crate) fn add_pinned(objects: &[Manifest], fields: &mut Vec<Field>, pinned: &[Source]) {
     for (at, Manifest { object, .. }) in objects.iter().enumerate() {
-        let address = Address::of(object);
+        let address = Address::from_object(object);
         for key in
             pinned.iter().filter(|source| source.object.is_same_object(&address)).filter_map(Source::key)
         {

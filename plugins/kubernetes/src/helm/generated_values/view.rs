@@ -1,4 +1,4 @@
-//! A temporary copy of a chart (a view) whose templates call stand-ins with fixed results in place of random and
+//! A temporary copy of a chart (a view) whose templates call placeholders with fixed results in place of random and
 //! time-dependent functions. It holds none of the user's values.
 
 use super::calls::{Rewriter, Run, Scope};
@@ -77,9 +77,9 @@ impl View {
         Ok(Self { rewriter, path, form: form.unwrap_or(Form::Original), _directory: directory })
     }
 
-    /// Gives the view the stand-ins of a run, and returns its path.
+    /// Gives the view the placeholders of a run, and returns its path.
     pub(crate) fn prepare(&self, run: Run) -> io::Result<&Path> {
-        self.define(self.stand_ins(run))?;
+        self.define(self.placeholders(run))?;
         Ok(self.path())
     }
 
@@ -88,22 +88,22 @@ impl View {
         &self.path
     }
 
-    /// The template that defines the stand-ins of a run, for the chart and its subcharts.
-    pub(crate) fn stand_ins(&self, run: Run) -> String {
-        self.rewriter.stand_ins(run)
+    /// The template that defines the placeholders of a run, for the chart and its subcharts.
+    pub(crate) fn placeholders(&self, run: Run) -> String {
+        self.rewriter.placeholders(run)
     }
 
     /// Adds that template to the view.
-    pub(crate) fn define(&self, stand_ins: String) -> io::Result<()> {
+    pub(crate) fn define(&self, placeholders: String) -> io::Result<()> {
         let file = format!("templates/_{}tpl", self.rewriter.scope.prefix());
         match &self.form {
             Form::Original => {}
             Form::Directory => {
                 fs::create_dir_all(self.path.join("templates"))?;
-                fs::write(self.path.join(file), stand_ins)?;
+                fs::write(self.path.join(file), placeholders)?;
             }
             Form::Archive(files) => {
-                let added = (PathBuf::from(file), stand_ins.into_bytes());
+                let added = (PathBuf::from(file), placeholders.into_bytes());
                 fs::write(&self.path, pack(files.iter().chain([&added]), Compression::none())?)?;
             }
         }

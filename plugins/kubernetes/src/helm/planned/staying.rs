@@ -98,7 +98,7 @@ pub(super) fn after_delete(query: &HookQuery<'_>, phase: &Phase) -> Option<Label
         Stage::Before => (Some(own), sibling(Stage::After, &|row| row.references.contains(&own.id))),
         Stage::After => (sibling(Stage::Before, &|row| own.references.contains(&row.id)), Some(own)),
     };
-    let fates = Fates::of(query);
+    let fates = Fates::from_query(query);
     if let Some(label) = last.and_then(|last| staying_dependency(query, &fates, first, last)) {
         return Some(label);
     }
@@ -171,7 +171,7 @@ struct Fates<'a> {
 }
 
 impl<'a> Fates<'a> {
-    fn of(query: &HookQuery<'a>) -> Self {
+    fn from_query(query: &HookQuery<'a>) -> Self {
         let arrives =
             |step: &&Step| matches!(step.action, Action::Create | Action::Replace | Action::Adopt { .. });
         let arrivals = query.plan.steps.iter().filter(arrives).collect();

@@ -15,7 +15,9 @@ mod revision;
 use super::{Rendered, warning};
 use crate::capabilities::Capabilities;
 use crate::helm::generated_values::copies::Source;
-use crate::helm::situation::{Address, History, Outcome, Query, Recording, ReleaseName, Situation, Standing};
+use crate::helm::render_context::{
+    Address, History, Outcome, Query, Recording, ReleaseName, RenderContext, Standing,
+};
 use formwork_core_model::{Diagnostic, ErrorCode, Severity};
 use formwork_forma_model::expansion::{Expanded, SourceCall, TargetReader};
 use observer::{Depth, Observer};
@@ -39,7 +41,7 @@ pub(crate) struct ReleaseNeeds {
 /// The stages that a source passes through.
 pub(super) trait Stages {
     /// Renders it once.
-    fn render(&self, capabilities: &Capabilities, situation: &Situation) -> Fallible<Rendered>;
+    fn render(&self, capabilities: &Capabilities, render_context: &RenderContext) -> Fallible<Rendered>;
 
     /// Renders it with the capabilities that it is to see.
     fn for_cluster(&self, render: super::cluster::Render<'_>) -> Fallible<(Rendered, Capabilities)>;
@@ -47,10 +49,10 @@ pub(super) trait Stages {
     /// Turns its documents into resources, and adds the warnings about them.
     fn resources(&self, rendering: Rendering, warnings: &mut Vec<Diagnostic>) -> Fallible<Vec<Expanded>>;
 
-    /// Renders it in a situation that is already known.
-    fn in_situation(&self, situation: Situation) -> Fallible<Rendering> {
-        let (rendered, capabilities) = self.for_cluster(&|seen| self.render(seen, &situation))?;
-        Ok(Rendering { rendered, capabilities, situation })
+    /// Renders it in a render context that is already known.
+    fn in_render_context(&self, render_context: RenderContext) -> Fallible<Rendering> {
+        let (rendered, capabilities) = self.for_cluster(&|seen| self.render(seen, &render_context))?;
+        Ok(Rendering { rendered, capabilities, render_context })
     }
 }
 
@@ -59,7 +61,7 @@ pub(super) trait Stages {
 pub(super) struct Rendering {
     pub(super) rendered: Rendered,
     pub(super) capabilities: Capabilities,
-    pub(super) situation: Situation,
+    pub(super) render_context: RenderContext,
 }
 
 /// Renders a chart for its release. A destroy makes no new revision.
@@ -73,8 +75,10 @@ pub(super) fn rendered(
     let observer = Observer::new(call, reader, &needs.name);
     let history = observer.history();
     if is_destroy {
-        let applied = history.ok().and_then(|history| history.situation).unwrap_or_default();
-        return stages.in_situation(applied).or_else(|_| stages.in_situation(Situation::default()));
+        let applied = history.ok().and_then(|history| history.render_context).unwrap_or_default();
+        return stages
+            .in_render_context(applied)
+            .or_else(|_| stages.in_render_context(RenderContext::default()));
     }
     let history = match history {
         Ok(history) => history,
@@ -88,15 +92,16 @@ pub(super) fn rendered(
         return Ok(rendering);
     }
     // A rendering with real values is repeated with the results that the state has.
-    let is_derived = history.situation.as_ref().is_some_and(|situation| situation.derivation.is_some());
+    let is_derived =
+        history.render_context.as_ref().is_some_and(|render_context| render_context.derivation.is_some());
     if matches!(history.standing, Standing::Absent | Standing::OfHelm)
         || history.has_outdated_copies
-        || is_derived && !observer.has_stored_situation()
+        || is_derived && !observer.has_stored_render_context()
     {
         return next();
     }
-    let repeated = match history.situation.clone() {
-        Some(situation) => stages.in_situation(situation),
+    let repeated = match history.render_context.clone() {
+        Some(render_context) => stages.in_render_context(render_context),
         None => blind(needs, stages, Recording::Nothing),
     };
     let Ok(repeated) = repeated else { return next() };
@@ -112,11 +117,14 @@ pub(super) fn rendered(
         return next();
     }
     // The values that were withheld from the last plan may make a difference, if this caller gets them.
-    if repeated.situation.lacks_values
+    if repeated.render_context.lacks_values
         && let Ok(upgrade) = next()
-        && !upgrade.situation.lacks_values
+        && !upgrade.render_context.lacks_values
         && !stages
-            .in_situation(Situation { upgrades: repeated.situation.upgrades, ..upgrade.situation.clone() })
+            .in_render_context(RenderContext {
+                upgrades: repeated.render_context.upgrades,
+                ..upgrade.render_context.clone()
+            })
             .is_ok_and(|seeing| seeing.rendered.outcome.digests.objects == outcome.digests.objects)
     {
         return Ok(upgrade);
@@ -126,20 +134,23 @@ pub(super) fn rendered(
             |now: Rendering| now.rendered.outcome.digests.fingerprint == outcome.digests.fingerprint;
         let is_needless = |upgrade: &Rendering| {
             is_derived
-                && !upgrade.situation.real.is_empty()
+                && !upgrade.render_context.real.is_empty()
                 && stages
-                    .in_situation(outside::as_applied(&upgrade.situation, &repeated))
+                    .in_render_context(outside::as_applied(&upgrade.render_context, &repeated))
                     .is_ok_and(|before| is_alike(&before, upgrade))
         };
-        if let Some(situation) = outside::changed(&observer, &repeated, history.standing)?
+        if let Some(render_context) = outside::changed(&observer, &repeated, history.standing)?
             // A repetition without the real values may take another branch, on which the object makes no difference.
-            && (is_derived || !stages.in_situation(situation).is_ok_and(is_same))
+            && (is_derived || !stages.in_render_context(render_context).is_ok_and(is_same))
         {
             match next() {
                 // That comparison ends at any question, and only a new revision gets the answers.
-                Ok(upgrade) if outside::is_same(&upgrade.situation, &repeated) || is_needless(&upgrade) => {}
+                Ok(upgrade)
+                    if outside::is_same(&upgrade.render_context, &repeated) || is_needless(&upgrade) => {}
                 Ok(upgrade) => return Ok(upgrade),
-                Err(errors) => return Ok(outdated(stages.in_situation(repeated.situation.clone())?, errors)),
+                Err(errors) => {
+                    return Ok(outdated(stages.in_render_context(repeated.render_context.clone())?, errors));
+                }
             }
         }
         let news = edited_values(&observer, &history, outcome)?;
@@ -166,7 +177,7 @@ fn next_revision(
 ) -> Fallible<Rendering> {
     let at = |depth: Depth| Revision::new(observer, needs, history, stages, depth).rendered();
     let whole = at(Depth::Contents)?;
-    if !whole.situation.is_private() {
+    if !whole.render_context.is_private() {
         return Ok(whole);
     }
     let fingerprint = &whole.rendered.outcome.digests.fingerprint;
@@ -181,21 +192,21 @@ fn next_revision(
 fn is_alike(one: &Rendering, other: &Rendering) -> bool {
     let (own, others) = (&one.rendered.outcome.digests, &other.rendered.outcome.digests);
     own.fingerprint == others.fingerprint
-        && (one.situation.real.is_empty() || own.patterns == others.patterns)
+        && (one.render_context.real.is_empty() || own.patterns == others.patterns)
 }
 
 /// Leaves out of long listings the objects without which the chart renders the same, so that the record stays small.
 fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
     let (mut parts, mut at) = (2, 0);
     for _ in 0..MAX_NARROWINGS {
-        let mut situation = rendering.situation.clone();
-        let is_large = serde_json::json!(situation).to_string().len() > LARGE_RECORD_BYTES;
+        let mut render_context = rendering.render_context.clone();
+        let is_large = serde_json::json!(render_context).to_string().len() > LARGE_RECORD_BYTES;
         let longest =
-            situation.answers.iter_mut().map(|answer| &mut answer.found).max_by_key(|all| all.len());
+            render_context.answers.iter_mut().map(|answer| &mut answer.found).max_by_key(|all| all.len());
         let Some(listing) = longest.filter(|listing| is_large && listing.len() >= parts) else { break };
         let length = listing.len();
         listing.drain(at * length / parts..(at + 1) * length / parts);
-        match stages.in_situation(situation) {
+        match stages.in_render_context(render_context) {
             Ok(mut smaller) if is_alike(&smaller, &rendering) => {
                 smaller.rendered.warnings = rendering.rendered.warnings;
                 (rendering, parts, at) = (smaller, (parts - 1).max(2), 0);
@@ -207,13 +218,13 @@ fn narrowed(mut rendering: Rendering, stages: &dyn Stages) -> Rendering {
     rendering
 }
 
-/// Renders an installation whose `lookup` finds nothing. Its situation has the questions, so that the chart can wait for
+/// Renders an installation whose `lookup` finds nothing. Its render context has the questions, so that the chart can wait for
 /// their objects, and a later plan can look for them.
 fn blind(needs: &ReleaseNeeds, stages: &dyn Stages, recording: Recording) -> Fallible<Rendering> {
-    let mut rendering = stages.in_situation(Situation { recording, ..Situation::default() })?;
+    let mut rendering = stages.in_render_context(RenderContext { recording, ..RenderContext::default() })?;
     if needs.calls_lookup {
         let answers = outside::empty_answers(|open| stages.render(&rendering.capabilities, open).ok());
-        rendering.situation.answers = answers;
+        rendering.render_context.answers = answers;
     }
     Ok(rendering)
 }
@@ -225,7 +236,7 @@ fn without_history(
     stages: &dyn Stages,
     reason: &str,
 ) -> Fallible<Rendering> {
-    let recording = if observer.has_stored_situation() { Recording::Unread } else { Recording::Nothing };
+    let recording = if observer.has_stored_render_context() { Recording::Unread } else { Recording::Nothing };
     let mut rendering = blind(needs, stages, recording)?;
     let predicate = format!(
         "cannot see its release, and is rendered as an installation whose `lookup` finds nothing ({reason})"
@@ -248,7 +259,7 @@ fn outdated(mut applied: Rendering, errors: Vec<Diagnostic>) -> Rendering {
 
 /// The values that were changed by hand in a chart's own objects, which it might copy if it looked again.
 fn edited_values(observer: &Observer<'_>, history: &History, outcome: &Outcome) -> Fallible<Vec<Source>> {
-    let answers = history.situation.iter().flat_map(|situation| &situation.answers);
+    let answers = history.render_context.iter().flat_map(|render_context| &render_context.answers);
     let mut addresses: Vec<Address> = answers.map(|answer| answer.address.clone()).collect();
     addresses.retain(|address| outcome.has(address));
     // An installation may not have looked for its Secrets.

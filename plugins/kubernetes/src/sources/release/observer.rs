@@ -3,7 +3,7 @@
 use super::Fallible;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::phase;
-use crate::helm::situation::{
+use crate::helm::render_context::{
     Address, Answer, CONTENTS, Found, History, MESSAGE, OUTLINE, Query, ReleaseName, Standing, VALUES,
 };
 use crate::kinds;
@@ -116,7 +116,7 @@ impl<'a> Observer<'a> {
     /// Gives an object of the release Helm's annotations, by which charts recognise their own, and the values that
     /// the state shows anyway. Only such an object counts as edited.
     fn complete(&self, found: &mut Found, standing: Standing) {
-        let address = Address::of(&found.object);
+        let address = Address::from_object(&found.object);
         let stored = self.stored().iter().find(|resource| address_of(resource).is_same_object(&address));
         // The state shows nothing of a chart that has a new label or stack.
         let may_be_own = self.stored().is_empty() && standing == Standing::Installed && found.is_applied;
@@ -160,8 +160,8 @@ impl<'a> Observer<'a> {
         self.stored.get_or_init(|| self.reader.own_resources(self.call).unwrap_or_default())
     }
 
-    /// Whether the state says that the release has recorded a situation.
-    pub(super) fn has_stored_situation(&self) -> bool {
+    /// Whether the state says that the release has recorded a render context.
+    pub(super) fn has_stored_render_context(&self) -> bool {
         let mut all = self.stored().iter().map(|resource| &resource.properties);
         all.any(|properties| phase::is_declared(properties) && !properties["spec"]["rendering"].is_null())
     }
@@ -185,7 +185,7 @@ impl<'a> Observer<'a> {
     }
 }
 
-/// Replaces a stand-in with the value that the stored properties have, if that is live and not secret.
+/// Replaces a placeholder with the value that the stored properties have, if that is live and not secret.
 fn show(found: &mut Found, source: &Source, stored: &Json) -> bool {
     let pointer = &source.pointer;
     let plain =
@@ -198,7 +198,7 @@ fn show(found: &mut Found, source: &Source, stored: &Json) -> bool {
 }
 
 fn address_of(resource: &StoredResource) -> Address {
-    let mut address = Address::of(&resource.properties);
+    let mut address = Address::from_object(&resource.properties);
     if let Some(kind) = kinds::by_type(&resource.type_name) {
         kind.kind.clone_into(&mut address.kind);
     }

@@ -9,8 +9,8 @@ use crate::helm::concealed::showing_command;
 use crate::helm::generated_values::copies::Source;
 use crate::helm::generated_values::{Entry, recorded_request, request_names};
 use crate::helm::inspections::Inspection;
-use crate::helm::situation::{
-    Address, Answer, Checks, FieldValue, Found, History, Outcome, Recording, Situation, Standing,
+use crate::helm::render_context::{
+    Address, Answer, Checks, FieldValue, Found, History, Outcome, Recording, RenderContext, Standing,
 };
 use crate::sources::{Rendered, error};
 use formwork_core_model::{Diagnostic, Json};
@@ -43,7 +43,7 @@ impl Hidden {
 
     /// The part of an object that the chart sees.
     fn applied_to(&self, found: &Found) -> Option<Found> {
-        let address = Address::of(&found.object);
+        let address = Address::from_object(&found.object);
         if self.objects.contains(&address) {
             return None;
         }
@@ -145,7 +145,7 @@ impl<'a> Revision<'a> {
         requests.into_keys().collect()
     }
 
-    fn situation(&self, hidden: &Hidden) -> Situation {
+    fn render_context(&self, hidden: &Hidden) -> RenderContext {
         let History { standing, revision, .. } = *self.history;
         let upgrades = match standing {
             Standing::Absent | Standing::Unfinished => 0,
@@ -170,7 +170,7 @@ impl<'a> Revision<'a> {
                 .any(|own| real.has(own))
         };
         let real = self.real.borrow().iter().filter(is_seen).cloned().collect();
-        Situation {
+        RenderContext {
             real,
             upgrades,
             hides_upgrade: hidden.upgrade,
@@ -180,7 +180,7 @@ impl<'a> Revision<'a> {
             checks: hidden.checks,
             lacks_values: !hidden.keys.is_empty(),
             recording: Recording::Whole,
-            ..Situation::default()
+            ..RenderContext::default()
         }
     }
 
@@ -190,14 +190,14 @@ impl<'a> Revision<'a> {
         Ok(Rendering {
             rendered,
             capabilities,
-            situation: Situation { is_open: false, ..self.situation(hidden) },
+            render_context: RenderContext { is_open: false, ..self.render_context(hidden) },
         })
     }
 
     /// Renders the chart until it has the answer to each `lookup`.
     fn answering(&self, capabilities: &Capabilities, hidden: &Hidden) -> Fallible<Rendered> {
         while self.answers.borrow().len() < MAX_LOOKUPS {
-            let mut rendered = self.stages.render(capabilities, &self.situation(hidden))?;
+            let mut rendered = self.stages.render(capabilities, &self.render_context(hidden))?;
             if let Some(inspection) = rendered.outcome.inspection.take() {
                 self.supply(&inspection, hidden)?;
                 continue;
@@ -218,11 +218,11 @@ impl<'a> Revision<'a> {
     /// Shows the chart a value that it inspects: as the state has it in the clear, or else as a secret.
     fn supply(&self, inspection: &Inspection, hidden: &Hidden) -> Fallible<()> {
         let label = self.observer.label();
-        let situation = self.situation(hidden).with(&self.real.borrow());
+        let render_context = self.render_context(hidden).with(&self.real.borrow());
         let is_meant = |source: &&Source| {
-            inspection.stand_ins.is_empty() || inspection.stand_ins.contains(&source.stand_in())
+            inspection.placeholders.is_empty() || inspection.placeholders.contains(&source.placeholder())
         };
-        let source = situation.sources().find(is_meant);
+        let source = render_context.sources().find(is_meant);
         let mut answers = self.answers.borrow_mut();
         let mut all = answers.iter_mut().flat_map(|answer| &mut answer.found);
         let found = source.and_then(|source| all.find(|found| found.sources.contains(source)));
@@ -258,13 +258,13 @@ impl<'a> Revision<'a> {
         Ok(is_needed)
     }
 
-    /// Reveals the values that `toYaml` would print otherwise than their stand-ins in a field. Returns whether there are any.
+    /// Reveals the values that `toYaml` would print otherwise than their placeholders in a field. Returns whether there are any.
     fn reveal_unquoted(&self, entry: &Entry) -> bool {
         let mut is_revealed = false;
         if let Some(pattern) = entry.pattern.as_ref().filter(|_| entry.copies.is_some()) {
             pattern.with_copies(&mut |occurrence| {
                 let source =
-                    entry.sources().iter().find(|source| source.stand_in() == occurrence.stand_in)?;
+                    entry.sources().iter().find(|source| source.placeholder() == occurrence.placeholder)?;
                 is_revealed |= occurrence.is_in_yaml()
                     && !self.real.borrow().iter().any(|real| real.has(source))
                     && self.reveal(source, |value| occurrence.needs_quotes(value)) == Ok(true);
@@ -310,10 +310,10 @@ impl<'a> Revision<'a> {
     /// The objects of the release that the chart renders only if it does not find them. The plan would delete them.
     fn omitted_because_found(&self, rendering: &Rendering, hidden: &Hidden) -> Vec<Address> {
         let at_risk = rendering
-            .situation
+            .render_context
             .found()
             .filter(|found| self.observer.is_own(found) && !is_kept(&found.object));
-        let mut omitted: Vec<Address> = at_risk.map(|found| Address::of(&found.object)).collect();
+        let mut omitted: Vec<Address> = at_risk.map(|found| Address::from_object(&found.object)).collect();
         omitted.retain(|address| !rendering.rendered.outcome.has(address));
         if !omitted.is_empty() {
             let blind = self.attempt(&Hidden { ignores_fail: true, ..hidden.and(&omitted) });
@@ -326,7 +326,7 @@ impl<'a> Revision<'a> {
     fn with_renewals(&self, rendering: Rendering, mut hidden: Hidden) -> Fallible<Rendering> {
         hidden.renewed = self.renewed();
         let has_record = matches!(self.history.standing, Standing::Unfinished | Standing::Installed);
-        if !has_record || hidden.renewed.is_empty() || rendering.situation.found().next().is_none() {
+        if !has_record || hidden.renewed.is_empty() || rendering.render_context.found().next().is_none() {
             return Ok(rendering);
         }
         hidden.ignores_fail = true;
@@ -384,7 +384,7 @@ impl<'a> Revision<'a> {
 }
 
 /// Whether a rendering that lacks some values generates them and their copies, and has the objects of one that is `seeing`
-/// their stand-ins. A chart may leave out the Secrets and ConfigMaps that it finds.
+/// their placeholders. A chart may leave out the Secrets and ConfigMaps that it finds.
 fn keeps(blind: &Outcome, seeing: Option<&Outcome>, lost: &[&Source]) -> bool {
     let count = |outcome: &Outcome| {
         outcome.objects.iter().filter(|object| object.kind != "ConfigMap" && object.kind != "Secret").count()

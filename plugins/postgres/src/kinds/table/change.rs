@@ -19,7 +19,7 @@ pub(super) async fn change(
     change: &Change<'_>,
 ) -> Result<(), Failure> {
     let table = declared.table();
-    let parts = Parts::of(declared, current, change);
+    let parts = Parts::new(declared, current, change);
     // Drop the old constraints and indexes, then alter the columns, and then add the new ones.
     for sql in parts.drops(&table, &declared.schema)? {
         session.run(&sql).await?;
@@ -65,7 +65,7 @@ pub(super) async fn complete(
     let nothing = Json::Null;
     let table = declared.table();
     session.set_search_path(&declared.schema).await?;
-    for (list, sql) in Parts::of(declared, &nothing, change).additions(&table) {
+    for (list, sql) in Parts::new(declared, &nothing, change).additions(&table) {
         // The checks are in the statement that makes the table.
         if list != "checks" {
             session.run(&sql).await?;
@@ -89,7 +89,7 @@ pub(super) struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    pub(super) fn of(declared: &'a Properties, current: &'a Json, change: &'a Change<'a>) -> Self {
+    pub(super) fn new(declared: &'a Properties, current: &'a Json, change: &'a Change<'a>) -> Self {
         Self { declared, current, change }
     }
 

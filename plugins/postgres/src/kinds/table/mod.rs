@@ -88,7 +88,7 @@ impl Kind for Table {
         let object = format!("TABLE {table}");
         set_owner(session, &object, declared.owner.as_ref(), None).await?;
         set_comment(session, &object, change, declared.comment.as_ref(), None).await?;
-        Ok(Id::of([declared.database.as_str(), declared.schema.as_str(), declared.name.as_str()]))
+        Ok(Id::from_parts([declared.database.as_str(), declared.schema.as_str(), declared.name.as_str()]))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
@@ -116,7 +116,7 @@ impl Kind for Table {
         }
         let old = Name::try_from(id.part(2).to_owned()).map_err(Failure::invalid)?;
         session.run(&format!("ALTER TABLE {} RENAME TO {}", qualified(&schema, &old), name.quoted())).await?;
-        Ok(Some(Id::of([id.part(0), id.part(1), name.as_str()])))
+        Ok(Some(Id::from_parts([id.part(0), id.part(1), name.as_str()])))
     }
 
     async fn update(

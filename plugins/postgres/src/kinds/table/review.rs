@@ -81,7 +81,7 @@ async fn review_table(
     }
     // The statements are built only to learn whether the apply would reject the change.
     let change = Change::for_create(desired);
-    let drops = Parts::of(&declared, &current, &change).drops(&declared.table(), &declared.schema);
+    let drops = Parts::new(&declared, &current, &change).drops(&declared.table(), &declared.schema);
     let mut review = rejecting(Review::default(), drops.map(drop))?;
 
     session.set_search_path(&declared.schema).await?;

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The properties of a call that set its variables.
 const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
 
-pub(super) fn of(layout: &Layout<'_>) -> Json {
+pub(super) fn render(layout: &Layout<'_>) -> Json {
     if let Some(root) = layout.sole_root() {
         let providers = root.report()["provider_config"].as_object().cloned().unwrap_or_default();
         let module = root.report()["module"].as_object().cloned().unwrap_or_default();

@@ -25,7 +25,7 @@ pub(super) struct ShownValues {
 
 impl ShownValues {
     /// Takes the elements of `resource_changes` and the members of `output_changes`, with their placeholders.
-    pub(super) fn of(objects: &[Json], outputs: &Map<String, Json>) -> Self {
+    pub(super) fn from_objects(objects: &[Json], outputs: &Map<String, Json>) -> Self {
         let mut shown = Self::default();
         let mut words = HashSet::new();
         for object in objects {

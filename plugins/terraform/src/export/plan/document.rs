@@ -26,14 +26,14 @@ const NEVER_WRITTEN: [&str; 7] = [
 const ONLY_OF_ROOT: [&str; 2] = ["variables", "output_changes"];
 
 pub(super) fn write(layout: &Layout<'_>) -> Json {
-    let Objects { all: objects, mut notes, has_deferred } = Objects::of(layout);
+    let Objects { all: objects, mut notes, has_deferred } = Objects::from_layout(layout);
     if layout.plan.is_partial {
         notes.push("the resources that the plan does not select are left out".to_owned());
     }
     let root = layout.sole_root().map(super::Place::report).filter(|report| !report.is_null());
     let outputs = layout.sole_root().map(outputs).unwrap_or_default();
-    let shown = ShownValues::of(&objects, &outputs);
-    let mut configuration = configuration::of(layout);
+    let shown = ShownValues::from_objects(&objects, &outputs);
+    let mut configuration = configuration::render(layout);
     shown.filter_configuration(&mut configuration);
     let version = layout.places.values().find_map(|place| place.report()["terraform_version"].as_str());
     let version = version.unwrap_or(TERRAFORM_VERSION);

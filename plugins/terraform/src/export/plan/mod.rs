@@ -33,7 +33,7 @@ pub fn export_plan(plan: &PlanSnapshot, installations: &Installations) -> Result
         provider_versions: plan.provider_versions.clone(),
         ..StackSnapshot::default()
     };
-    Ok(document::write(&Layout::of(plan, &Catalog::load(&types, installations)?)))
+    Ok(document::write(&Layout::new(plan, &Catalog::load(&types, installations)?)))
 }
 
 /// A plan with the places that its resources have in one Terraform configuration.
@@ -79,7 +79,7 @@ impl Place<'_> {
 
 impl<'a> Layout<'a> {
     /// Names the resources as an export does. With several stacks, each name begins with that of its stack.
-    fn of(plan: &'a PlanSnapshot, catalog: &'a Catalog) -> Self {
+    fn new(plan: &'a PlanSnapshot, catalog: &'a Catalog) -> Self {
         let mut wanted = Vec::new();
         for (position, resource) in plan.resources.iter().enumerate() {
             let kind = catalog.providers.iter().find_map(|provider| {

@@ -19,7 +19,7 @@ pub(super) struct Objects {
 }
 
 impl Objects {
-    pub(super) fn of(layout: &Layout<'_>) -> Self {
+    pub(super) fn from_layout(layout: &Layout<'_>) -> Self {
         let mut objects = Self::default();
         for (position, resource) in layout.plan.resources.iter().enumerate() {
             match layout.places.get(&position) {

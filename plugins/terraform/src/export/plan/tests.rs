@@ -32,7 +32,7 @@ fn written(resources: Vec<PlannedResource>) -> Json {
         types: [("CLOUD::Disk".to_owned(), (names, serde_json::from_value(block).expect("a schema")))].into(),
     };
     let catalog = Catalog { providers: vec![provider], ..Catalog::default() };
-    document::write(&Layout::of(&PlanSnapshot { resources, ..PlanSnapshot::default() }, &catalog))
+    document::write(&Layout::new(&PlanSnapshot { resources, ..PlanSnapshot::default() }, &catalog))
 }
 
 fn resource(label: &str, type_name: &str, actions: &[PlannedAction]) -> PlannedResource {

@@ -60,7 +60,7 @@ impl Runner {
                 linked_states::keep_applied(&mut call, applied);
             }
             let unknown = without_unknown(&mut call);
-            let variables = DeclaredVariables::of(&module)?;
+            let variables = DeclaredVariables::from_module(&module)?;
             if is_unplanned {
                 // Without a value that the last apply had, a default could lead to another account.
                 let mut needed = names_set_by(applied);
@@ -127,7 +127,7 @@ impl Runner {
             return Ok(call);
         }
         let mut taken = EphemeralValues::default();
-        for name in DeclaredVariables::of(&self.module(resolved, &call)?)?.ephemeral.into_keys() {
+        for name in DeclaredVariables::from_module(&self.module(resolved, &call)?)?.ephemeral.into_keys() {
             for group in INPUTS {
                 let path = Path::of([group, name.as_str()]);
                 if !call.is_unknown_at(&path) {

@@ -211,7 +211,7 @@ fn write_configuration(
         if !as_is.links.is_empty() && sources.any(|source| source.text.contains(REMOTE_STATE)) {
             let configuration = Configuration::read_as(&from, as_is.dialect).map_err(io::Error::other)?;
             let text = linked_states::overrides(&configuration, &as_is.links);
-            let text = Rewritten::of(OVERRIDE_FILE, &text).map_or(text, |rewritten| rewritten.text);
+            let text = Rewritten::from_text(OVERRIDE_FILE, &text).map_or(text, |rewritten| rewritten.text);
             fs::write(to.join(OVERRIDE_FILE), edits.of_file(OVERRIDE_FILE, &text))?;
         }
     }

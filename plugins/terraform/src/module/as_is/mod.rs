@@ -58,12 +58,12 @@ impl AsIs {
         }
         let declared = if super::caller::has_inputs() {
             // The program reports code that cannot be parsed.
-            DeclaredVariables::of(module).or_else(|_| DeclaredVariables::secret_ones(module))?
+            DeclaredVariables::from_module(module).or_else(|_| DeclaredVariables::secret_ones(module))?
         } else {
             DeclaredVariables::secret_ones(module)?
         };
         let ephemeral = declared.ephemeral_values(call, parts.ephemeral, parts.sent.map(AsRef::as_ref))?;
-        let mut variables = Variables::of(call, &declared.sensitive, ephemeral)?;
+        let mut variables = Variables::from_call(call, &declared.sensitive, ephemeral)?;
         let may_unmask = crate::confinement::policy().is_some()
             && unmasking::keep_secrets(&mut variables, module, call, parts);
         Ok(Self {

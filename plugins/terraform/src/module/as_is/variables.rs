@@ -45,7 +45,7 @@ pub(super) struct VariableFile {
 }
 
 impl Variables {
-    pub(super) fn of(
+    pub(super) fn from_call(
         call: &Call,
         sensitive: &BTreeSet<String>,
         ephemeral: EphemeralValues,
@@ -225,7 +225,7 @@ pub(super) struct DeclaredVariables {
 }
 
 impl DeclaredVariables {
-    pub(super) fn of(module: &Module) -> Result<Self, Failure> {
+    pub(super) fn from_module(module: &Module) -> Result<Self, Failure> {
         let directory = module.files.join(&module.manifest.directory);
         let read =
             |dialect| Configuration::read_as(&directory, dialect).and_then(|parsed| parsed.variables());
@@ -246,9 +246,13 @@ impl DeclaredVariables {
         Ok(this)
     }
 
-    /// Like [`Self::of`], but without parsing a root that has no secret variable.
+    /// Like [`Self::from_module`], but without parsing a root that has no secret variable.
     pub(super) fn secret_ones(module: &Module) -> Result<Self, Failure> {
-        if module.mentions(&["sensitive", "ephemeral"]) { Self::of(module) } else { Ok(Self::default()) }
+        if module.mentions(&["sensitive", "ephemeral"]) {
+            Self::from_module(module)
+        } else {
+            Ok(Self::default())
+        }
     }
 
     /// The names of those whose values may be stored.
@@ -350,8 +354,8 @@ mod tests {
     fn only_the_sensitive_values_of_a_file_are_secrets() {
         let text = STANDARD.encode("name = \"public\"\nlogin = { password = \"hidden\" }\n");
         let call = Call::new(&json!({ "variableFiles": { "terraform.tfvars": text } }), &[], &[]);
-        let variables =
-            Variables::of(&call, &["login".to_owned()].into(), EphemeralValues::default()).expect("valid");
+        let variables = Variables::from_call(&call, &["login".to_owned()].into(), EphemeralValues::default())
+            .expect("valid");
         assert_eq!(variables.secrets.texts().collect::<Vec<_>>(), ["hidden"]);
     }
 }

@@ -61,7 +61,7 @@ pub(super) enum Sharing {
 
 impl Sharing {
     /// The sharing for a call of the host: within its operation, or else with the runs of the same request.
-    pub(super) fn of(context: &CallContext, config: &Secret<Json>) -> Self {
+    pub(super) fn from_context(context: &CallContext, config: &Secret<Json>) -> Self {
         if let Some(operation) = &context.operation {
             return Self::Operation(operation.clone());
         }

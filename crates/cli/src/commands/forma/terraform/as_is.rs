@@ -38,7 +38,7 @@ pub(super) async fn import(
     let workspace =
         input.map(|input| input.workspace.clone()).or_else(|| selected_workspace(&root.directory));
     let workspace = workspace.unwrap_or_else(|| DEFAULT_WORKSPACE.to_owned());
-    let backend = Backend::of(&root, &workspace);
+    let backend = Backend::from_root(&root, &workspace);
     if let Some(backend) = backend.as_ref().filter(|_| input.is_none() && !arguments.new) {
         return Err(CommandError::Argument(format!(
             "{backend} may have objects. Pass it as STATE, as in `terraform state pull | {} {VERB} - …`. If the root is new, \

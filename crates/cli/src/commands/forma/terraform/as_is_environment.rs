@@ -34,7 +34,7 @@ pub(super) fn open(
     if main.exists() && !code.contains(STACK) {
         return select(arguments, named.as_deref()).map(|()| None);
     }
-    let mut file = ProjectFile::of(&arguments.out)?;
+    let mut file = ProjectFile::from_directory(&arguments.out)?;
     let stack = Value::from(arguments.stack.as_str());
     let files: Vec<_> =
         arguments.var_file.iter().filter(|path| !formwork_client::files::is_pipe(path)).collect();

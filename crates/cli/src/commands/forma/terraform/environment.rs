@@ -78,7 +78,7 @@ impl ImportEnvironment {
         if main.exists() && declaration.is_none() {
             return select(arguments, named.as_deref()).map(|()| None);
         }
-        let mut file = ProjectFile::of(&arguments.out)?;
+        let mut file = ProjectFile::from_directory(&arguments.out)?;
         let stack = Value::from(arguments.stack.as_str());
         // The first import needed no environment, and its stack needs one now.
         if let Some((_, default)) = declaration.and_then(|rest| rest.split_once('='))
@@ -156,7 +156,7 @@ impl ImportEnvironment {
         values.retain(|name, _| {
             declared.contains_key(name.as_str()) && secrets.iter().all(|secret| secret.name != *name)
         });
-        ProjectFile::of(&self.directory)?.write_values(&self.name, values)
+        ProjectFile::from_directory(&self.directory)?.write_values(&self.name, values)
     }
 
     pub(super) fn finish(&self) -> Result<(), CommandError> {
@@ -168,7 +168,7 @@ impl ImportEnvironment {
 pub(super) fn finish(directory: &Path, name: &str) -> Result<(), CommandError> {
     let path = directory.join(values_file(name));
     note(&format!("The environment `{name}` has its variables in {}.", path.display()));
-    let mut file = ProjectFile::of(directory)?;
+    let mut file = ProjectFile::from_directory(directory)?;
     if let [first, second] = &file.environments()[..]
         && file.remove_default()
     {

@@ -76,7 +76,7 @@ pub(crate) async fn import_terraform(
     };
     // A session knows only the plugins that were installed before it began.
     let mut root = arguments.source.is_some().then(|| Root::read(arguments, &input)).transpose()?;
-    let mut providers = Providers::of(&input, arguments).await?;
+    let mut providers = Providers::from_input(&input, arguments).await?;
     let main = arguments.out.join("main.pkl");
     if let Some(root) = &mut root
         && main.symlink_metadata().is_err()
@@ -223,8 +223,11 @@ impl Import<'_> {
         body.outputs = state.outputs.clone().into_iter().collect();
         let instances = state.instances.iter().zip(state.dependencies()).zip(&self.providers.types);
         // Each instance is sent with its members that other instances declare, and with its words that are no secret.
-        let additions =
-            self.providers.delegated(state)?.into_iter().zip(public_words::of(arguments, &self.input));
+        let additions = self
+            .providers
+            .delegated(state)?
+            .into_iter()
+            .zip(public_words::by_instance(arguments, &self.input));
         for (((instance, dependencies), type_name), (delegated, public)) in instances.zip(additions) {
             let mut resource = TerraformResource::default();
             resource.label.clone_from(&instance.address);
@@ -334,7 +337,7 @@ impl Import<'_> {
 fn apply_command(arguments: &ImportTerraform, forma: &Forma) -> FormaCommand {
     FormaCommand {
         forma: Some(wire::write(forma)),
-        places: Some(Places::of(&forma.source_map).to_json()),
+        places: Some(Places::from_source_map(&forma.source_map).to_json()),
         mode: Some(FormaMode::Reconcile),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
     }

@@ -57,7 +57,7 @@ fn place_of_state() -> Result<Map<String, Value>, CommandError> {
 impl ProjectFile {
     /// Reads the file, or prepares a new one. That names the state which this command uses, so that later commands in
     /// the directory find the same stacks.
-    pub(super) fn of(directory: &Path) -> Result<Self, CommandError> {
+    pub(super) fn from_directory(directory: &Path) -> Result<Self, CommandError> {
         let mut members = read_object(&directory.join(id::FILE))?;
         if members.is_empty() {
             let new: Value =

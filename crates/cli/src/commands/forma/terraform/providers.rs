@@ -23,7 +23,7 @@ pub(super) struct Providers {
 
 impl Providers {
     /// Finds or installs the provider of each instance in the state, and looks up Formwork's name for its type.
-    pub(super) async fn of(input: &Input, arguments: &ImportTerraform) -> Result<Self, CommandError> {
+    pub(super) async fn from_input(input: &Input, arguments: &ImportTerraform) -> Result<Self, CommandError> {
         let sources = &arguments.sources;
         let mut versions = VersionChooser::new(&arguments.out)?;
         let mut plugins = BTreeMap::new();

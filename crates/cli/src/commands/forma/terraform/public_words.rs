@@ -13,7 +13,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For each instance, the words of its attributes that its module has in the clear. Without a configuration there are none.
-pub(super) fn of<'i>(arguments: &ImportTerraform, input: &'i Input) -> Vec<BTreeSet<&'i str>> {
+pub(super) fn by_instance<'i>(arguments: &ImportTerraform, input: &'i Input) -> Vec<BTreeSet<&'i str>> {
     let of_module = |module: &str| {
         if module.is_empty() {
             let root = Root::read(arguments, input).ok()?;

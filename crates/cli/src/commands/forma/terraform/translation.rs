@@ -1,7 +1,7 @@
 //! Translates the Terraform root module into `main.pkl` and the files beside it.
 //!
 //! The translation is repeated. Each attempt, a draft, is evaluated and compared with the state. The expressions that
-//! fail or differ are recorded as lessons, and the next draft replaces them. A provider may store an argument in a form
+//! fail or differ are recorded as corrections, and the next draft replaces them. A provider may store an argument in a form
 //! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
 use super::root::Root;
@@ -16,7 +16,9 @@ use formwork_api::{FormaCommand, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
 use formwork_core_model::{Expr, ExprLeaf};
 use formwork_forma::Forma;
-use formwork_hcl_import::{Draft, Lessons, MAIN, Part, Source, Target, Warning, is_remote_state, translate};
+use formwork_hcl_import::{
+    Corrections, Draft, MAIN, Part, Source, Target, Warning, is_remote_state, translate,
+};
 use formwork_plugin_terraform::state_file::{ProviderConfig, call_of};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,15 +49,15 @@ fn plain(value: &Expr) -> Value {
 }
 
 /// Compares a draft's forma with the state, and returns whether the next draft will differ.
-fn compare(draft: &Draft, forma: &Forma, lessons: &mut Lessons) -> bool {
+fn compare(draft: &Draft, forma: &Forma, corrections: &mut Corrections) -> bool {
     let resources = forma
         .resources
         .iter()
         .map(|resource| (resource.label.as_str().to_owned(), plain(&resource.properties)));
     let outputs = forma.stacks.iter().flat_map(|stack| &stack.outputs);
     let outputs = outputs.map(|(name, value)| (name.to_string(), plain(value)));
-    let resources_differ = draft.learn_from_values(&resources.collect(), lessons);
-    draft.learn_from_outputs(&outputs.collect(), lessons) || resources_differ
+    let resources_differ = draft.learn_from_values(&resources.collect(), corrections);
+    draft.learn_from_outputs(&outputs.collect(), corrections) || resources_differ
 }
 
 /// The closing line that counts some warnings by their causes; `None` if there are none.
@@ -120,7 +122,7 @@ pub(super) struct Translation {
     targets: BTreeMap<String, Target>,
     stacks: BTreeMap<String, Map<String, Value>>,
     taken_files: BTreeSet<String>,
-    lessons: Lessons,
+    corrections: Corrections,
     /// The warnings that have been printed.
     warnings: Vec<Warning>,
 }
@@ -148,8 +150,13 @@ impl Import<'_> {
         let entries = std::fs::read_dir(&arguments.out).into_iter().flatten().flatten();
         let taken_files = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
         let plugins: BTreeSet<String> = targets.values().map(|target| target.plugin.clone()).collect();
-        let mut translation =
-            Translation { targets, stacks, taken_files, lessons: Lessons::default(), warnings: Vec::new() };
+        let mut translation = Translation {
+            targets,
+            stacks,
+            taken_files,
+            corrections: Corrections::default(),
+            warnings: Vec::new(),
+        };
         let first = self.draft(root, &translation)?;
         project::provide(&arguments.out, &Vec::from_iter(plugins), self.providers.pins()).await?;
         if !root.locked.is_empty() {
@@ -185,7 +192,7 @@ impl Import<'_> {
         translation: &mut Translation,
         request: &FormaCommand,
     ) -> Result<bool, CommandError> {
-        if !translation.lessons.has_doubts() {
+        if !translation.corrections.has_doubts() {
             return Ok(false);
         }
         let planned = self.plan_quietly(request).await?;
@@ -196,7 +203,7 @@ impl Import<'_> {
                 .iter()
                 .any(|change| change.logical_id == label && changes_argument(change, key))
         };
-        if !translation.lessons.learn_from_plan(is_changed) {
+        if !translation.corrections.learn_from_plan(is_changed) {
             return Ok(false);
         }
         let next = self.draft(root, translation)?;
@@ -214,7 +221,7 @@ impl Import<'_> {
         Ok(decode(&self.work(true)?.submit(self.session, &request, None, &Arc::default()).await?)?)
     }
 
-    /// Translates the root module with the lessons so far.
+    /// Translates the root module with the corrections so far.
     fn draft(&self, root: &Root, translation: &Translation) -> Result<Draft, CommandError> {
         let source = Source {
             configuration: &root.configuration,
@@ -231,7 +238,7 @@ impl Import<'_> {
             stacks: &translation.stacks,
             taken_files: &translation.taken_files,
         };
-        translate(&source, &translation.lessons).map_err(|problems| {
+        translate(&source, &translation.corrections).map_err(|problems| {
             CommandError::Unavailable(format!(
                 "nothing was imported:\n{}Check `--source`, run `terraform apply` first, or leave objects out with `--exclude`",
                 format_problems(&problems)
@@ -252,10 +259,10 @@ impl Import<'_> {
             if let Some(environment) = &self.environment {
                 environment.write_values(root, &settings_of(&draft))?;
             }
-            let lessons = &mut translation.lessons;
+            let corrections = &mut translation.corrections;
             if !draft.questions.is_empty() {
-                lessons.answers.extend(console::ask(root, &self.input, &draft.questions));
-            } else if !draft.refusals.is_empty() || !self.learn(root, lookups, &draft, lessons)? {
+                corrections.answers.extend(console::ask(root, &self.input, &draft.questions));
+            } else if !draft.refusals.is_empty() || !self.learn(root, lookups, &draft, corrections)? {
                 break;
             }
             draft = self.draft(root, translation)?;
@@ -265,7 +272,7 @@ impl Import<'_> {
             note(&format!("warning: {warning}"));
         }
         translation.warnings.clone_from(&draft.warnings);
-        if translation.lessons.has_mismatch() {
+        if translation.corrections.has_mismatch() {
             note(&format!(
                 "hint: if Terraform had other variables, or an edit is not applied, put that right, delete `{}`, and import again",
                 self.main.display()
@@ -353,7 +360,7 @@ impl Import<'_> {
         chosen.labels.iter().map(to_target).collect()
     }
 
-    /// Evaluates a draft, records its errors and differences in `lessons`, and returns whether the next draft will be
+    /// Evaluates a draft, records its errors and differences in `corrections`, and returns whether the next draft will be
     /// better. An error that cannot be repaired is shown later, when `main.pkl` is evaluated.
     ///
     /// A lookup (the read of a data source) that fails stops the import. Replacing it with literal values would make
@@ -363,7 +370,7 @@ impl Import<'_> {
         root: &Root,
         lookups: &Lookups,
         draft: &Draft,
-        lessons: &mut Lessons,
+        corrections: &mut Corrections,
     ) -> Result<bool, CommandError> {
         let files = trial_files(draft);
         let written = files.iter().map(|file| self.write_beside(&file.name, &file.text));
@@ -376,7 +383,7 @@ impl Import<'_> {
             std::fs::remove_file(&path).map_err(|source| CommandError::Write { path, source })?;
         }
         let error = match evaluated {
-            Ok(evaluated) => return Ok(compare(draft, &evaluated.forma, lessons)),
+            Ok(evaluated) => return Ok(compare(draft, &evaluated.forma, corrections)),
             Err(error) => error,
         };
         let CommandError::Forma { diagnostics, .. } = &error else {
@@ -394,6 +401,6 @@ impl Import<'_> {
             ));
             return Err(error);
         }
-        Ok(draft.learn_from_errors(&lines, lessons))
+        Ok(draft.learn_from_errors(&lines, corrections))
     }
 }

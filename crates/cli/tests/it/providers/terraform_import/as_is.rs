@@ -69,7 +69,9 @@ fn a_root_with_a_backend_is_applied_only_once_it_is_said_to_be_new() {
 
 #[test]
 fn a_root_without_providers_runs_on_a_machine_that_has_none() {
-    let Some(applied) = Applied::of("resource \"terraform_data\" \"one\" {}\n") else { return };
+    let Some(applied) = Applied::from_configuration("resource \"terraform_data\" \"one\" {}\n") else {
+        return;
+    };
     let imported = applied.run(&format!("{IMPORT} --as-is --source tf")).ok();
     assert!(imported.shown().contains("No changes"), "{}", imported.shown());
 
@@ -91,7 +93,7 @@ resource "local_file" "page" {
   content  = "x"
 }
 "#;
-    let Some(applied) = Applied::of(main) else { return };
+    let Some(applied) = Applied::from_configuration(main) else { return };
     applied.run(&format!("{IMPORT} --as-is --source tf")).ok();
     let code =
         "resource \"terraform_data\" \"new\" {}\noutput \"id\" { value = tobool(terraform_data.new.id) }\n";

@@ -14,7 +14,7 @@ fn cases() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 #[test]
 fn functions_give_what_terraform_gives_and_follow_their_files() {
-    let Some(applied) = Applied::of("") else { return };
+    let Some(applied) = Applied::from_configuration("") else { return };
     let mut configuration = include_str!("functions.tf").to_owned();
     for (number, (expression, _)) in cases().enumerate() {
         let _ = writeln!(configuration, "output \"case{number}\" {{ value = jsonencode({expression}) }}");

@@ -24,10 +24,10 @@ struct Applied {
 
 impl Applied {
     fn new() -> Option<Self> {
-        Self::of(include_str!("main.tf"))
+        Self::from_configuration(include_str!("main.tf"))
     }
 
-    fn of(configuration: &str) -> Option<Self> {
+    fn from_configuration(configuration: &str) -> Option<Self> {
         Self::with(configuration, "")
     }
 
@@ -170,7 +170,7 @@ fn a_secret_that_the_provider_repeats_in_another_attribute_stays_secret() {
         "#,
         SECRETS[1]
     );
-    let Some(applied) = Applied::of(&configuration) else { return };
+    let Some(applied) = Applied::from_configuration(&configuration) else { return };
     let shown = [applied.run(IMPORT).ok().shown(), applied.read("site/main.pkl")].concat();
     assert_eq!((applied.adopted(), canary::found(&SECRETS, shown.as_bytes()).len()), (1, 0), "{shown}");
     applied.assert_stores_no_secret();
@@ -189,7 +189,7 @@ fn an_object_that_opentofu_never_destroys_outlives_a_destroy() {
           content  = "text"
         }
         "#;
-    let Some(applied) = Applied::of(configuration) else { return };
+    let Some(applied) = Applied::from_configuration(configuration) else { return };
     // OpenTofu writes this member from version 1.12 on.
     let mut state: Value = serde_json::from_str(&applied.read("tf/terraform.tfstate")).expect("JSON");
     state["resources"][0]["instances"][0]["skip_destroy"] = json!(true);

@@ -46,7 +46,7 @@ resource "local_file" "zone" {
 
 #[test]
 fn a_project_follows_data_sources_and_other_stacks_in_any_checkout() {
-    let Some(applied) = Applied::of(&format!("{PROVIDERS}{NETWORK}")) else { return };
+    let Some(applied) = Applied::from_configuration(&format!("{PROVIDERS}{NETWORK}")) else { return };
     let home = applied.home.path();
     applied.run(&format!("{} --source tf", IMPORT.replace("site", "network"))).ok();
     for (name, text) in [

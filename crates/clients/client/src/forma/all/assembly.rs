@@ -190,7 +190,7 @@ impl<'a> Assembly<'a> {
         }
     }
 
-    /// The variables for which a check has used a stand-in.
+    /// The variables for which a check has used a dummy value.
     pub(super) fn unset(&self) -> Vec<String> {
         self.evaluator.unset.iter().cloned().collect()
     }
@@ -699,7 +699,7 @@ impl<'a> Assembly<'a> {
                 part.is_unevaluated = !is_evaluated;
             }
         }
-        Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
+        Ok(Evaluated { drawn: Arc::new(forma.redacted_source()), forma })
     }
 }
 

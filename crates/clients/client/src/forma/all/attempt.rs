@@ -7,8 +7,8 @@ use crate::context::Context;
 use crate::error::LoadError;
 use crate::forma::load::{load_shared, outline};
 use crate::forma::shared_variables::SharedVariables;
-use crate::forma::unchecked::{STAND_IN, check_with, without_notices};
-use crate::forma::unset::with_stand_ins;
+use crate::forma::unchecked::{DUMMY_VALUE, check_with, without_notices};
+use crate::forma::unset::with_dummy_values;
 use crate::forma::{FormaInput, is_json};
 use crate::lookups::{Gate, LookupTrace, Lookups, StackSource, Stop, UnknownOutputs};
 use formwork_forma::{Awaited, Forma, wire};
@@ -47,7 +47,7 @@ pub(super) struct Evaluator<'a> {
     pub(super) variables: SharedVariables,
     /// The lookups that checks have not performed.
     pub(super) unchecked: BTreeSet<String>,
-    /// The variables for which checks have used a stand-in.
+    /// The variables for which checks have used a dummy value.
     pub(super) unset: BTreeSet<String>,
 }
 
@@ -105,7 +105,7 @@ impl<'a> Evaluator<'a> {
                     && !asks_by_name(with, &marked.trace)
             }
             (Ending::Failed(_), Ending::Failed(_)) => {
-                failure == failure_of(&marked.ending) && !failure.contains(STAND_IN)
+                failure == failure_of(&marked.ending) && !failure.contains(DUMMY_VALUE)
             }
             _ => false,
         };
@@ -143,14 +143,14 @@ impl<'a> Evaluator<'a> {
         let gate = Gate::new(None, UnknownOutputs::Stop);
         let lookups = Lookups::standing_in().for_forma(&gate);
         let input = self.input_for(listed);
-        let checked = with_stand_ins(&listed.context, &input, |input| {
+        let checked = with_dummy_values(&listed.context, &input, |input| {
             let load = |context: &Context| load_shared(context, input, &mut self.variables);
             check_with(&listed.context, input, &lookups, load, false)
         });
         let ending = match checked {
             Ok((checked, unset)) => {
                 let (forma, unchecked) = checked.unwrap_or((None, Vec::new()));
-                // Labels that are made of stand-ins need not fit those of the other formae.
+                // Labels that are made of dummy values need not fit those of the other formae.
                 let forma = forma.filter(|_| unset.is_empty());
                 self.unchecked.extend(unchecked);
                 self.unset.extend(unset);

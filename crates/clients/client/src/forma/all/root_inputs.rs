@@ -16,7 +16,7 @@ impl RootInput {
     pub(super) fn all(forma: &Forma) -> Vec<Self> {
         let mut found = Vec::new();
         for call in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-            if CallView::of(&call.properties).is_root() {
+            if CallView::new(&call.properties).is_root() {
                 add(&call.properties, &mut found);
             }
         }

@@ -14,7 +14,7 @@ use formwork_config::{
 };
 use formwork_control::{InstalledModules, SentCodeAccess};
 use formwork_core_model::provider_work::ON_SERVER;
-use formwork_libpq::Surroundings;
+use formwork_libpq::ClientDefaults;
 use formwork_plugin_host::Plugins;
 use formwork_sandbox::{Kernel, Policy};
 use formwork_secret::Secret;
@@ -51,7 +51,7 @@ impl ServerSandbox {
         let database = match &settings.database {
             // Opening the store reports invalid settings.
             Database::Postgres(url) => {
-                formwork_libpq::Settings::resolve(url.expose(), &Surroundings::of_process()).ok()
+                formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
             }
             Database::Sqlite(_) => None,
         };

@@ -5,7 +5,7 @@ use crate::error::SessionError;
 use crate::session::plugins;
 use formwork_config::{Environment, Settings, name};
 use formwork_core_model::sha256_hex;
-use formwork_libpq::Surroundings;
+use formwork_libpq::ClientDefaults;
 use formwork_sandbox::Policy;
 use std::path::{Path, PathBuf};
 
@@ -29,8 +29,9 @@ pub(super) fn of_server(
     let mut private = settings.private_paths(&environment);
     // Programs need their own part of `/proc`, and the kernel keeps them from that of the server.
     private.retain(|path| path != Path::new("/proc"));
-    private
-        .extend(database.iter().flat_map(|database| database.credential_files(&Surroundings::of_process())));
+    private.extend(
+        database.iter().flat_map(|database| database.credential_files(&ClientDefaults::of_process())),
+    );
     if Path::new(USUAL_VARIABLES).exists() {
         private.push(USUAL_VARIABLES.into());
     }

@@ -1,12 +1,12 @@
 //! Finds the rotations that are due or unfinished, and adds them to the input of a plan.
 
-use super::holders::publishes;
 use super::resources;
+use super::secret_only_stores::publishes;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::stacks::name_of_stack;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{ProjectId, Row, RowId};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_planner::matched_rows;
 use formwork_services::error::ControlError;
@@ -29,10 +29,10 @@ impl RotationFinder {
     /// Finishes the earlier rotations of the desired generators, and begins those that are due.
     pub(crate) async fn add_due_rotations(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(clearance, input).await? {
+        for rotation in self.pending_rotations(caller, input).await? {
             input.rotations.add(rotation);
         }
         Ok(())
@@ -41,11 +41,11 @@ impl RotationFinder {
     /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
     pub(crate) async fn add_chosen_rotations(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         choice: &mut RotationChoice,
     ) -> Result<(), ControlError> {
-        for rotation in self.pending_rotations(clearance, input).await? {
+        for rotation in self.pending_rotations(caller, input).await? {
             if choice.accepted.contains(&rotation.generator)
                 || self.is_planned_anyway(input, &rotation).await?
             {
@@ -75,11 +75,11 @@ impl RotationFinder {
     /// failing would cause endless draws.
     async fn pending_rotations(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &FormaPlanInput,
     ) -> Result<Vec<PendingRotation>, ControlError> {
         let now = self.services.clock.now();
-        let mut pending = self.unfinished_elsewhere(clearance, input).await?;
+        let mut pending = self.unfinished_elsewhere(caller, input).await?;
         if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
             return Ok(pending);
         }
@@ -94,7 +94,7 @@ impl RotationFinder {
                 if row.is_retained_generator() && self.has_no_users(&input.desired.project, row).await? {
                     continue;
                 }
-                let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, row)).await?;
+                let behind = Box::pin(self.rows_behind(caller, &input.desired.project, row)).await?;
                 let work = match due_at(&resource.properties, object) {
                     _ if !behind.is_empty() => PendingWork::Finish(behind),
                     Some(due) if due <= now => PendingWork::Draw(in_words(due)),
@@ -116,7 +116,7 @@ impl RotationFinder {
     /// a secret's stack would hand out a password that the database in another stack has refused.
     async fn unfinished_elsewhere(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &FormaPlanInput,
     ) -> Result<Vec<PendingRotation>, ControlError> {
         let mut pending = Vec::new();
@@ -137,7 +137,7 @@ impl RotationFinder {
             if stores.is_empty() {
                 continue;
             }
-            let behind = Box::pin(self.rows_behind(clearance, &input.desired.project, generator)).await?;
+            let behind = Box::pin(self.rows_behind(caller, &input.desired.project, generator)).await?;
             if stores.iter().any(|store| behind.contains(*store)) {
                 let stack = name_of_stack(&self.services, &generator.stack).await?;
                 let address = format!("{stack}/{}", generator.label);
@@ -179,7 +179,7 @@ pub(crate) struct RotationChoice {
 }
 
 impl RotationChoice {
-    pub(crate) fn of(accepted: BTreeSet<RowId>) -> Self {
+    pub(crate) fn from_accepted(accepted: BTreeSet<RowId>) -> Self {
         Self { accepted, left_out: Vec::new() }
     }
 }

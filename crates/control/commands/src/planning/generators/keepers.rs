@@ -23,8 +23,8 @@ pub(super) fn kept_paths(resource: &ResourceDesired) -> Vec<Path> {
     });
     let outline = outline.unwrap_or_default();
     let of_provider = outline.at(&Path::of([Lifecycle::PROPERTY])).and_then(Stored::into_plain);
-    let ignored =
-        IgnoredChanges::of(&resource.metadata).or_else(|| IgnoredChanges::of_provider(&of_provider?));
+    let ignored = IgnoredChanges::from_metadata(&resource.metadata)
+        .or_else(|| IgnoredChanges::of_provider(&of_provider?));
     paths.extend(ignored.iter().flat_map(|ignored| ignored.paths_in(&outline)));
     paths
 }

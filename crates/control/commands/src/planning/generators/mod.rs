@@ -3,8 +3,7 @@
 //! A rotation is a draw together with the updates of all resources that use the value.
 
 pub(crate) mod due;
-mod followers;
-mod holders;
+mod dummy_values;
 mod keepers;
 mod new_bindings;
 pub(crate) mod obstacles;
@@ -12,15 +11,16 @@ mod own_login;
 mod readers;
 mod replacements;
 mod rotating;
-mod stand_ins;
+mod secret_consumers;
+mod secret_only_stores;
 pub(crate) mod texts;
 mod versions;
 
 pub(crate) use due::RotationFinder;
-pub(crate) use followers::new_followers;
-pub(crate) use holders::{is_holder, is_inner_holder};
 pub(crate) use readers::check_readers_follow;
 pub(crate) use replacements::lost_objects;
+pub(crate) use secret_consumers::new_secret_consumers;
+pub(crate) use secret_only_stores::{is_inner_secret_only, is_secret_only};
 
 use super::{FormaPlanInput, FormaPlanner};
 use due::{PendingRotation, PendingWork};
@@ -49,9 +49,9 @@ pub struct Rotations {
     /// The rows that an earlier operation has left with an old value.
     pub(crate) behind: BTreeSet<RowId>,
     /// The undeclared rows that are in the plan because they use a generated value.
-    pub(crate) followers: BTreeSet<RowId>,
-    /// The followers that hold only the secret.
-    pub(crate) holders: BTreeSet<RowId>,
+    pub(crate) secret_consumers: BTreeSet<RowId>,
+    /// The secret consumers that hold only the secret.
+    pub(crate) secret_only_stores: BTreeSet<RowId>,
     /// By generator that draws: the rows that have read its present value back.
     readers: BTreeMap<RowId, Vec<SecretReader>>,
     /// The slots with the [texts](formwork_core_model::Metadata::texts_slot) of the desired resources.
@@ -87,7 +87,7 @@ pub(super) fn check(
 }
 
 impl FormaPlanner {
-    /// Gives each desired generator its generation and stand-in, and each desired resource its texts.
+    /// Gives each desired generator its generation and dummy value, and each desired resource its texts.
     pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
         let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
@@ -106,8 +106,8 @@ impl FormaPlanner {
             input.known = known;
             matched = matched_rows(&input.request(self));
         }
-        holders::prepare(input, &self.services.catalog);
-        stand_ins::add(input, &matched, &self.services.catalog).await?;
+        secret_only_stores::prepare(input, &self.services.catalog);
+        dummy_values::add(input, &matched, &self.services.catalog).await?;
         input.rotations.texts =
             texts::record(&mut input.desired, &input.rows, &self.services.catalog, &self.services.key);
         Ok(())

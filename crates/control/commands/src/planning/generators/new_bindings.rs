@@ -16,7 +16,7 @@ pub(super) struct NewBindings<'a> {
 }
 
 impl<'a> NewBindings<'a> {
-    pub(super) fn of(plan: &'a Plan, rows: &'a [Row]) -> Self {
+    pub(super) fn from_plan(plan: &'a Plan, rows: &'a [Row]) -> Self {
         let rows: BTreeMap<&RowId, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
         let mut bindings = Self::default();
         for step in &plan.steps {

@@ -23,7 +23,7 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
             continue;
         }
         let logins = logins(input, &rotating);
-        let bindings = NewBindings::of(plan, &input.rows);
+        let bindings = NewBindings::from_plan(plan, &input.rows);
         let mut found = Diagnostics::default();
         for stack in &input.desired.stacks {
             for resource in stack

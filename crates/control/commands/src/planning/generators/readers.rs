@@ -3,14 +3,14 @@
 //! A rotation reads them again after the resources that they depend on. It cannot tell when to read one that depends on no user of
 //! the value, so it is refused.
 
-use super::holders::publishes;
+use super::secret_only_stores::publishes;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::stacks::{all_stacks, name_of_stack};
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
 };
-use formwork_deploy::authorise::{Clearance, HIDDEN_RESOURCE};
+use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
 use formwork_deploy::consult::refresh::read_log::may_be_unread;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_secret::for_each_text;
@@ -99,7 +99,7 @@ fn values_in(private: &[Secret<Json>]) -> Vec<&str> {
 /// `VALIDATION_FAILED`, naming each such resource.
 pub(crate) async fn check_readers_follow(
     planner: &FormaPlanner,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     input: &FormaPlanInput,
     plan: &Plan,
 ) -> Result<(), ControlError> {
@@ -108,7 +108,7 @@ pub(crate) async fn check_readers_follow(
         let generator = &reader.generator;
         let error = |message| Diagnostic::error(ErrorCode::DependentNotDeclared, Path::root(), message);
         if !reader.follows(plan) {
-            let name = name_for(planner, clearance, &reader.row).await?;
+            let name = name_for(planner, caller, &reader.row).await?;
             let message = format!(
                 "A rotation of `{generator}` would not reach {name}, which reads its value from where it is stored"
             );
@@ -120,7 +120,7 @@ pub(crate) async fn check_readers_follow(
         }
         // Its string was applied before strings with values of data sources were stored.
         for taker in reader.takers.iter().filter(|taker| steps_of(plan, taker).next().is_none()) {
-            let name = name_for(planner, clearance, taker).await?;
+            let name = name_for(planner, caller, taker).await?;
             let message = format!(
                 "A rotation of `{generator}` would not reach {name}, whose secret string cannot be built again"
             );
@@ -178,8 +178,12 @@ async fn opened_slots(planner: &FormaPlanner, row: &RowId) -> Result<Vec<Secret<
     Ok(opened)
 }
 
-async fn name_for(planner: &FormaPlanner, clearance: &Clearance, row: &Row) -> Result<String, ControlError> {
-    if !clearance.sees_row(row).await? {
+async fn name_for(
+    planner: &FormaPlanner,
+    caller: &AuthorisedCaller,
+    row: &Row,
+) -> Result<String, ControlError> {
+    if !caller.sees_row(row).await? {
         return Ok(HIDDEN_RESOURCE.to_owned());
     }
     Ok(format!("`{}/{}`", name_of_stack(&planner.services, &row.stack).await?, row.label))

@@ -1,8 +1,8 @@
 //! Rejects a rotation that would replace an object which holds more than the secret, also inside a group.
 
-use super::holders::{is_holder, is_inner_holder};
 use super::new_bindings::NewBindings;
 use super::rotating::scheduled;
+use super::secret_only_stores::{is_inner_secret_only, is_secret_only};
 use super::{key_of_resource, locate, referent};
 use crate::planning::FormaPlanInput;
 use formwork_core_model::generator::draws_again;
@@ -58,13 +58,13 @@ pub(super) fn check_no_replacement(
     Err(ControlError::invalid_template(&found))
 }
 
-/// The names of the objects other than holders that a step replaces, or deletes in its group, for whatever reason.
+/// The names of the objects other than secret-only stores that a step replaces, or deletes in its group, for whatever reason.
 pub(crate) fn lost_objects(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
-    if step.may_replace() && !is_holder(&step.type_name, &step.metadata, catalog) {
+    if step.may_replace() && !is_secret_only(&step.type_name, &step.metadata, catalog) {
         return vec![step.label.to_string()];
     }
-    let Some(changes) = GroupChanges::of(plan, step) else { return Vec::new() };
-    let lost = changes.deleted().filter(|address| !is_inner_holder(address, &step.metadata, catalog));
+    let Some(changes) = GroupChanges::from_step(plan, step) else { return Vec::new() };
+    let lost = changes.deleted().filter(|address| !is_inner_secret_only(address, &step.metadata, catalog));
     lost.map(|address| format!("{}/{address}", step.label)).collect()
 }
 
@@ -98,7 +98,7 @@ fn rotated_on_schedule(input: &FormaPlanInput, plan: &Plan, catalog: &TypeCatalo
     if rotating.is_empty() {
         return findings;
     }
-    let bindings = NewBindings::of(plan, &input.rows);
+    let bindings = NewBindings::from_plan(plan, &input.rows);
     for stack in &input.desired.stacks {
         for resource in stack.resources.iter().filter(|resource| resource.handling.follows.is_none()) {
             let key = key_of_resource(&stack.id, resource);
@@ -107,7 +107,7 @@ fn rotated_on_schedule(input: &FormaPlanInput, plan: &Plan, catalog: &TypeCatalo
                 if !path.is_root()
                     && is_create_only(rules.schema(), &path)
                     && bindings.has(&key, &path, &generator)
-                    && !is_holder(&resource.type_name, &resource.metadata, catalog)
+                    && !is_secret_only(&resource.type_name, &resource.metadata, catalog)
                 {
                     findings.insert((key.clone(), path), Finding { generator, inner: Vec::new() });
                 }
@@ -137,7 +137,7 @@ fn rotated_in_plan(input: &FormaPlanInput, plan: &Plan, catalog: &TypeCatalog) -
         if !inner.is_empty() {
             findings.insert((key_of(step), first_path), Finding { generator: first_generator, inner });
         }
-        if is_holder(&step.type_name, &step.metadata, catalog) {
+        if is_secret_only(&step.type_name, &step.metadata, catalog) {
             continue;
         }
         for (path, generator) in changed {
@@ -201,13 +201,13 @@ fn forces_replacement(step: &Step, path: &Path, catalog: &TypeCatalog) -> bool {
     })
 }
 
-/// The objects other than holders that a group replaces, unless an edit has them replaced anyway.
+/// The objects other than secret-only stores that a group replaces, unless an edit has them replaced anyway.
 fn replaced_inside(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
-    let Some(changes) = GroupChanges::of(plan, step) else { return Vec::new() };
+    let Some(changes) = GroupChanges::from_step(plan, step) else { return Vec::new() };
     let replaced = changes.objects.iter().filter(|object| {
         object.action == InnerAction::Replace
             && !is_replaced_by_edit(object)
-            && !is_inner_holder(object.address, &step.metadata, catalog)
+            && !is_inner_secret_only(object.address, &step.metadata, catalog)
     });
     replaced.map(|object| object.address.to_owned()).collect()
 }

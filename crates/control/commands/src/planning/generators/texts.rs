@@ -66,7 +66,7 @@ pub(super) fn record(
     key: &InstanceKey,
 ) -> SecretSlots {
     // Only a resource that a rotation can reach needs its texts.
-    let carriers = SecretCarriers::of(desired, rows, catalog);
+    let carriers = SecretCarriers::new(desired, rows, catalog);
     let mut slots = SecretSlots::new();
     for stack in &mut desired.stacks {
         for resource in &mut stack.resources {
@@ -103,7 +103,7 @@ struct SecretCarriers(BTreeMap<ResourceKey, Vec<Path>>);
 
 impl SecretCarriers {
     /// Finds them among the declared resources and the undeclared rows, by following references from the generators.
-    fn of(desired: &Desired, rows: &[Row], catalog: &TypeCatalog) -> Self {
+    fn new(desired: &Desired, rows: &[Row], catalog: &TypeCatalog) -> Self {
         let mut carriers = Self(BTreeMap::new());
         let mut declared = BTreeSet::new();
         let mut open = Vec::new();
@@ -196,7 +196,7 @@ pub(super) async fn restore_texts(
     input: &mut FormaPlanInput,
     matched: &[Option<usize>],
 ) -> Result<bool, ControlError> {
-    let addresses = PlannedAddresses::of(input, matched);
+    let addresses = PlannedAddresses::new(input, matched);
     let FormaPlanInput { desired, rows, rotations, .. } = input;
     let project = desired.project.clone();
     let mut is_restored = false;
@@ -215,7 +215,7 @@ pub(super) async fn restore_texts(
                 resource.properties = restored(&resource.properties, &Path::root(), &texts, &object.sent);
                 is_restored = true;
             }
-            None if rotations.followers.contains(&row.id) => {
+            None if rotations.secret_consumers.contains(&row.id) => {
                 let message = format!(
                     "Cannot update `{}`: it has a generated value in a string that cannot be built again. Apply the \
                      forma that declares it, then try again.",
@@ -293,7 +293,7 @@ struct PlannedAddresses {
 
 impl PlannedAddresses {
     /// `matched` has the index of each desired resource's row.
-    fn of(input: &FormaPlanInput, matched: &[Option<usize>]) -> Self {
+    fn new(input: &FormaPlanInput, matched: &[Option<usize>]) -> Self {
         let stacks = &input.desired.stacks;
         let resources =
             stacks.iter().flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));

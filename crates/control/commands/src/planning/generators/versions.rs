@@ -36,7 +36,7 @@ pub(super) fn check_values_taken(
     for step in &plan.steps {
         steps.entry(key_of(step)).or_default().push(step);
     }
-    let bindings = NewBindings::of(plan, &input.rows);
+    let bindings = NewBindings::from_plan(plan, &input.rows);
     let mut found = Diagnostics::default();
     for stack in &input.desired.stacks {
         for resource in &stack.resources {

@@ -8,7 +8,7 @@
 use super::{DataLookups, LookUp};
 use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, Step};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::{Annotations, Forma, Lookup};
 use formwork_services::error::ControlError;
@@ -21,13 +21,13 @@ impl DataLookups {
     /// `VALIDATION_FAILED` if the request is malformed, or no plugin has the type.
     pub async fn read_capabilities(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let asked = self.data_question(project, request)?.asked;
         self.check_data_source(&asked)?;
-        let values = match Box::pin(self.read_data(clearance, project, request)).await {
+        let values = match Box::pin(self.read_data(caller, project, request)).await {
             Ok(answer) => answer.values,
             Err(error) => {
                 let reason = error.diagnostics.first().map_or(&error.message, |first| &first.message);

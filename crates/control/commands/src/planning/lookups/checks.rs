@@ -4,7 +4,7 @@ use super::{failed, too_early};
 use crate::records::stacks::outputs::references;
 use crate::records::stacks::stack_labels;
 use formwork_core_model::{Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step};
-use formwork_deploy::authorise::{Clearance, Effect, Effects};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 
@@ -18,7 +18,7 @@ fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
 ///
 /// # Errors
 /// `FORBIDDEN`, `VALIDATION_FAILED`.
-pub(crate) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), ControlError> {
+pub(crate) async fn cover(caller: &AuthorisedCaller, forma: &Forma) -> Result<(), ControlError> {
     // Plans and stacks record a forma's lookups in the clear.
     let mut all = forma.lookups.iter().chain(forma.parts.iter().flat_map(|part| &part.lookups));
     if let Some(lookup) = all.find(|lookup| Lookup::names_values(&lookup.name)) {
@@ -54,7 +54,7 @@ pub(crate) async fn cover(clearance: &Clearance, forma: &Forma) -> Result<(), Co
         }
         effects.add_use(lookup.target.as_deref().unwrap_or_default());
     }
-    clearance.authorise(effects).await
+    caller.authorise(effects).await
 }
 
 /// Rejects a plan that changes a value which one of the forma's lookups was made with. `--only` is the way to change it.

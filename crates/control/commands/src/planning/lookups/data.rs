@@ -13,7 +13,7 @@ use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::limits::Unapplied;
 use formwork_deploy::observe::lookups::LookupPlace;
 use formwork_deploy::pipeline::Pipeline;
@@ -117,7 +117,7 @@ impl DataLookups {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `RATE_LIMITED`.
     pub fn read_data<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &'a ProjectId,
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
@@ -135,36 +135,36 @@ impl DataLookups {
             if is_stored {
                 desired.stacks.retain(|stack| !is_target_stack(&stack.id));
             }
-            clearance.authorise_lookup(&desired, &targets).await?;
+            caller.authorise_lookup(&desired, &targets).await?;
             if stored.is_none() && forma.targets.is_empty() {
                 let hint = "if the forma declares it, pass the target itself and not its `.res`";
                 return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
             }
             let reveals = Lookup::names_values(&asked.name);
             if reveals {
-                self.authorise_values(clearance, project, &asked, is_stored).await?;
+                self.authorise_values(caller, project, &asked, is_stored).await?;
             }
             let mut input = FormaPlanInput::new(desired);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             let own = stack_id(project, LOOKUP_STACK);
             input.rows.retain(|row| row.stack != own);
             // Authorise again, since the loaded rows show what the references lead to.
-            clearance.authorise_lookup(&input.desired, &input.rows).await?;
-            let is_restricted = !clearance.may_connect();
+            caller.authorise_lookup(&input.desired, &input.rows).await?;
+            let is_restricted = !caller.may_connect();
             let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
             let is_repeated = has_no_inputs
                 || reveals
                 || Lookup::names_outline(&asked.name)
                 || is_restricted
                     && !is_masked
-                    && was_applied(&self.services, clearance, project, &asked).await?;
-            input.consultation.opinions.restricted = is_restricted;
-            input.consultation.has_applied_inputs = is_repeated;
+                    && was_applied(&self.services, caller, project, &asked).await?;
+            input.provider_plan_cache.opinions.restricted = is_restricted;
+            input.provider_plan_cache.has_applied_inputs = is_repeated;
             let observer = &self.pipeline.observer;
-            if !Box::pin(observer.may_look_up(clearance, &input.desired, &input.rows, &target, is_repeated))
+            if !Box::pin(observer.may_look_up(caller, &input.desired, &input.rows, &target, is_repeated))
                 .await?
             {
-                return Err(clearance.refusal_to_look_up(&target).await?);
+                return Err(caller.refusal_to_look_up(&target).await?);
             }
             check_references_exist(&asked, &input)?;
             // The rules of that type reject every declaration, so that no other way leads to it.
@@ -181,14 +181,13 @@ impl DataLookups {
                 (true, true) => LookupPlace::TakenOver,
                 (true, false) => LookupPlace::Recorded,
             };
-            clearance.audit_lookup().await?;
-            let checked =
-                observer.check_lookup_target(clearance, &input.desired, &input.rows, &target, place);
+            caller.audit_lookup().await?;
+            let checked = observer.check_lookup_target(caller, &input.desired, &input.rows, &target, place);
             if let Some(failure) = checked.await? {
                 let why = format!("it is not known where the target `{target}` leads: {}", failure.message);
                 return Err(failed(&asked, &why, "make the target reachable, and try again"));
             }
-            let values = self.ask(clearance, &asked, input).await?;
+            let values = self.ask(caller, &asked, input).await?;
             values::complete_lookup(asked, &values)
         })
     }
@@ -196,12 +195,12 @@ impl DataLookups {
     /// Plans the lookup's stack, which makes the provider read the data source, and returns its values.
     async fn ask(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         asked: &Lookup,
         mut input: FormaPlanInput,
     ) -> Result<Stored, ControlError> {
-        let planned = self.planner.consulted_plan(clearance, &mut input).await;
-        match input.consultation.unasked.keys().next() {
+        let planned = self.planner.consulted_plan(caller, &mut input).await;
+        match input.provider_plan_cache.unasked.keys().next() {
             Some(Unapplied::Failed(reason)) => {
                 return Err(failed(
                     asked,
@@ -210,13 +209,11 @@ impl DataLookups {
                 ));
             }
             Some(_) => {
-                return Err(clearance
-                    .refusal_to_look_up(asked.target.as_deref().unwrap_or_default())
-                    .await?);
+                return Err(caller.refusal_to_look_up(asked.target.as_deref().unwrap_or_default()).await?);
             }
             None => {}
         }
-        let opinion = input.consultation.opinions.answers.into_values().next().unwrap_or_default();
+        let opinion = input.provider_plan_cache.opinions.answers.into_values().next().unwrap_or_default();
         let problem = |(path, text): &(Path, String)| {
             if path.is_root() { text.clone() } else { format!("`{path}`: {text}") }
         };

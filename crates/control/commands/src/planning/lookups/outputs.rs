@@ -11,7 +11,7 @@ use crate::records::stacks::secret_outputs::is_sealed;
 use formwork_core_model::{
     Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
 };
-use formwork_deploy::authorise::{Clearance, Effect, Effects};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -30,7 +30,7 @@ pub struct WantedOutputs {
 }
 
 impl WantedOutputs {
-    pub fn of(request: &LookUp) -> Result<Self, ControlError> {
+    pub fn from_request(request: &LookUp) -> Result<Self, ControlError> {
         Self::new(request.kind, &request.name, request.arguments.expose())
     }
 
@@ -88,19 +88,19 @@ pub fn formation_outputs(
 /// `FORBIDDEN` for the stack or one that its outputs refer to; `VALIDATION_FAILED` if an output has no value.
 pub async fn read_outputs(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     request: &LookUp,
 ) -> Result<Lookup, ControlError> {
-    let wanted = WantedOutputs::of(request)?;
-    clearance.authorise(Effect::Refer(request.name.clone()).into()).await?;
-    stack_outputs(services, Some(clearance), project, wanted).await
+    let wanted = WantedOutputs::from_request(request)?;
+    caller.authorise(Effect::Refer(request.name.clone()).into()).await?;
+    stack_outputs(services, Some(caller), project, wanted).await
 }
 
 /// Answers a lookup of a stack. `reader` is the caller who gets the answer, if anyone does.
 pub(super) async fn stack_outputs(
     services: &Services,
-    reader: Option<&Clearance>,
+    reader: Option<&AuthorisedCaller>,
     project: &ProjectId,
     wanted: WantedOutputs,
 ) -> Result<Lookup, ControlError> {
@@ -122,10 +122,10 @@ pub(super) async fn stack_outputs(
         };
         let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
         // An output may reveal values of other stacks, so the caller must be allowed to refer to those too.
-        if let Some(clearance) = reader {
+        if let Some(caller) = reader {
             let mut effects = Effects::default();
             effects.add_shown(label, &declared);
-            clearance.authorise(effects).await?;
+            caller.authorise(effects).await?;
         }
         for reference in references(&declared) {
             let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };

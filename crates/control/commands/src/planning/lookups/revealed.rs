@@ -5,7 +5,7 @@ use super::{DataLookups, failed};
 use crate::records::stacks::StackDoc;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::{ProjectId, TargetName};
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_forma_model::{Lookup, stack_id};
 use formwork_identity::{TokenRecord, tokens};
 use formwork_services::error::ControlError;
@@ -16,7 +16,7 @@ impl DataLookups {
     /// says that its target is the stored one, and so the one that has the stacks' objects.
     pub(super) async fn authorise_values(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         asked: &Lookup,
         is_stored: bool,
@@ -33,11 +33,11 @@ impl DataLookups {
                 effects.push(Effect::Secret { stack: stack.doc.label, reference });
             }
         }
-        let mut is_allowed = !effects.is_empty() && (is_stored || clearance.is_unlimited());
+        let mut is_allowed = !effects.is_empty() && (is_stored || caller.is_unlimited());
         for effect in &effects {
-            is_allowed &= clearance.would_allow(effect.clone()).await?;
+            is_allowed &= caller.would_allow(effect.clone()).await?;
         }
-        if !is_allowed && !self.owns_data_directory(clearance).await? {
+        if !is_allowed && !self.owns_data_directory(caller).await? {
             let (why, hint) = if effects.is_empty() {
                 ("a server reveals only the objects of stacks, and none at this target has it", "import it")
             } else {
@@ -51,15 +51,14 @@ impl DataLookups {
             effects.push(Effect::Secret { stack: LOOKUP_STACK.to_owned(), reference });
         }
         let effects = effects.into_iter().collect();
-        let revealing =
-            self.pipeline.authoriser.authorise(clearance, project, Purpose::Apply, effects).await?;
+        let revealing = self.pipeline.authoriser.authorise(caller, project, Purpose::Apply, effects).await?;
         revealing.audit_lookup().await
     }
 
     /// Whether the caller has the data directory's own token, as without a server. The targets' credentials are then theirs.
-    async fn owns_data_directory(&self, clearance: &Clearance) -> Result<bool, ControlError> {
-        let object = self.services.reader.object(clearance.actor.as_str()).await?;
+    async fn owns_data_directory(&self, caller: &AuthorisedCaller) -> Result<bool, ControlError> {
+        let object = self.services.reader.object(caller.actor.as_str()).await?;
         let token = object.filter(|object| object.type_name == tokens::TYPE).map(TokenRecord::decode);
-        Ok(clearance.is_unlimited() && token.and_then(Result::ok).is_some_and(|token| token.is_local_admin()))
+        Ok(caller.is_unlimited() && token.and_then(Result::ok).is_some_and(|token| token.is_local_admin()))
     }
 }

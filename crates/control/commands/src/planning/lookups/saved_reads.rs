@@ -99,7 +99,7 @@ impl SavedLookups {
             reads.push(read);
         }
         // The declared data sources count only if their values reach a step that loses data.
-        let causes = ValueSources::of(plan).behind(destroying.iter().map(|step| &step.row).collect());
+        let causes = ValueSources::from_plan(plan).behind(destroying.iter().map(|step| &step.row).collect());
         for mut read in declared_reads(forma, plan, &causes, take_over) {
             match self.present_answer(principal, &plan.project, &read).await {
                 Ok(values) => read.values = values,
@@ -157,8 +157,8 @@ impl SavedLookups {
         project: &ProjectId,
         read: &SavedRead,
     ) -> Result<Json, ControlError> {
-        // The effects of a read are not those of the operation, so it has a clearance of its own.
-        let clearance = self.pipeline.authoriser.authorise_lookup(principal, project, Purpose::Plan).await?;
+        // The effects of a read are not those of the operation, so it has an authorisation of its own.
+        let caller = self.pipeline.authoriser.authorise_lookup(principal, project, Purpose::Plan).await?;
         let request = LookUp {
             project_id: Some(project.clone()),
             kind: LookupKind::Data,
@@ -167,7 +167,7 @@ impl SavedLookups {
             arguments: Secret::new(read.arguments.clone()),
             take_over: read.take_over,
         };
-        let answer = Box::pin(self.data.read_data(&clearance, project, &request)).await?;
+        let answer = Box::pin(self.data.read_data(&caller, project, &request)).await?;
         Ok(read.counted(answer.values))
     }
 }

@@ -33,8 +33,8 @@ pub(super) fn completed(
     stored: &Expr,
     sensitive: &[&SensitiveVariable],
 ) -> Option<Completed> {
-    let given = Values::of(declared);
-    let applied = Values::of(stored);
+    let given = Values::from_expr(declared);
+    let applied = Values::from_expr(stored);
     let mut kept = BTreeSet::new();
     let mut omitted = Vec::new();
     for SensitiveVariable { name, is_parsed, .. } in sensitive.iter().copied() {

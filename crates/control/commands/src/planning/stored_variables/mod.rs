@@ -15,7 +15,7 @@ use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
     StoredLeaf,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::is_root_of;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, SensitiveVariable, stack_id};
@@ -30,7 +30,7 @@ pub(crate) struct StoredVariables<'a> {
 }
 
 impl<'a> StoredVariables<'a> {
-    pub(crate) fn of(pipeline: &'a Pipeline) -> Self {
+    pub(crate) fn from_pipeline(pipeline: &'a Pipeline) -> Self {
         Self { pipeline }
     }
 
@@ -38,7 +38,7 @@ impl<'a> StoredVariables<'a> {
     /// sensitive one among them.
     pub(crate) async fn complete(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         mode: Mode,
         input: &mut FormaPlanInput,
@@ -47,11 +47,11 @@ impl<'a> StoredVariables<'a> {
         // A patch takes all omitted properties from the state.
         let mut inherits: fn(&ResourceDesired) -> bool = |_| true;
         if mode != Mode::Patch {
-            warnings = self.keep_sensitive_variables(clearance, forma, input).await?;
+            warnings = self.keep_sensitive_variables(caller, forma, input).await?;
             inherits = asks_for_stored_values;
         }
         let rows: Vec<&Row> = input.rows.iter().collect();
-        let checking = self.check_omitted(clearance, forma, &input.desired, &rows, inherits);
+        let checking = self.check_omitted(caller, forma, &input.desired, &rows, inherits);
         warnings.extend(Box::pin(checking).await?);
         Ok(warnings)
     }
@@ -59,7 +59,7 @@ impl<'a> StoredVariables<'a> {
     /// Gives roots the stored values of the sensitive variables that they lack, and returns a warning for each.
     async fn keep_sensitive_variables(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -75,10 +75,10 @@ impl<'a> StoredVariables<'a> {
                 if sensitive.is_empty() {
                     continue;
                 }
-                let stored = self.stored_declaration(clearance, row).await?;
+                let stored = self.stored_declaration(caller, row).await?;
                 let Some(kept) = keep::completed(&root.properties, &stored, &sensitive) else { continue };
                 if let Some(name) = kept.omitted.first() {
-                    self.permit_stored_value(clearance, &project, row, name).await?;
+                    self.permit_stored_value(caller, &project, row, name).await?;
                 }
                 warnings.extend(kept.omitted.iter().map(|name| warning(forma, root, name, "keeps")));
                 root.properties = kept.properties;
@@ -93,7 +93,7 @@ impl<'a> StoredVariables<'a> {
     /// A declaration that only repeats the stored one needs no permission, since a command without a source runs the same.
     pub(super) async fn check_omitted(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         forma: &Forma,
         desired: &Desired,
         rows: &[&Row],
@@ -109,18 +109,18 @@ impl<'a> StoredVariables<'a> {
                 if !inherits(root) {
                     continue;
                 }
-                let stored = self.stored_declaration(clearance, row).await?;
-                let given = Values::of(&root.properties);
-                let applied = Values::of(&stored);
+                let stored = self.stored_declaration(caller, row).await?;
+                let given = Values::from_expr(&root.properties);
+                let applied = Values::from_expr(&stored);
                 let omitted = if ignores_variables(root) {
                     applied.omitted_by(&Values::default())
                 } else {
                     applied.omitted_by(&given)
                 };
                 let is_repetition = given.are_among(&applied)
-                    && CallView::of(&root.properties).checksum() == CallView::of(&stored).checksum();
-                if let Some(name) = omitted.first().filter(|_| !is_repetition && is_limited(clearance)) {
-                    self.permit_stored_value(clearance, &desired.project, row, name).await?;
+                    && CallView::new(&root.properties).checksum() == CallView::new(&stored).checksum();
+                if let Some(name) = omitted.first().filter(|_| !is_repetition && is_limited(caller)) {
+                    self.permit_stored_value(caller, &desired.project, row, name).await?;
                 }
                 let sensitive = sensitive_in(root, &stack.id, forma, &desired.project);
                 let used = sensitive.into_iter().filter(|secret| omitted.contains(&secret.name));
@@ -131,8 +131,8 @@ impl<'a> StoredVariables<'a> {
     }
 
     /// The properties that a root was last applied with, with their secrets.
-    async fn stored_declaration(&self, clearance: &Clearance, row: &Row) -> Result<Expr, ControlError> {
-        let slots = self.pipeline.observer.open_row(clearance, row).await?.secrets;
+    async fn stored_declaration(&self, caller: &AuthorisedCaller, row: &Row) -> Result<Expr, ControlError> {
+        let slots = self.pipeline.observer.open_row(caller, row).await?.secrets;
         let Some(object) = &row.current else { return Ok(Expr::empty_object()) };
         let Ok(opened) = object.sent.try_map::<ExprLeaf, Infallible>(&mut |_, leaf| {
             Ok(Some(Expr::Leaf(match leaf {
@@ -150,12 +150,12 @@ impl<'a> StoredVariables<'a> {
 
     async fn permit_stored_value(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         row: &Row,
         name: &str,
     ) -> Result<(), ControlError> {
-        self.pipeline.sent_code.permit_stored_values(clearance, project, row).await.map_err(|mut error| {
+        self.pipeline.sent_code.permit_stored_values(caller, project, row).await.map_err(|mut error| {
             if error.code == ErrorCode::Forbidden {
                 error.message = format!(
                     "{} The variable `{name}` of `{}` was not given. Set `TF_VAR_{name}`, or ask an admin for the permission.",

@@ -62,7 +62,7 @@ fn an_edit_is_the_same_with_and_without_an_equal_value() {
             assert_eq!(keep(&declared, &stored, false), Some((edited.clone(), false)));
         }
         let applied = Expr::Plain(edited.clone());
-        let values = Values::of(&applied);
+        let values = Values::from_expr(&applied);
         assert!(values.get("size") == Some(Value::Literal(json!(2))));
         assert!(
             values.get("password").is_some_and(|kept| kept.equals(&Value::Text("pin".to_owned()), false))
@@ -102,8 +102,8 @@ fn a_secret_input_of_the_forma_is_kept_in_its_place() {
 
 #[test]
 fn only_a_subset_of_the_stored_values_is_a_repetition() {
-    let applied = Values::of(&root(Some("pin"), &[("terraform.tfvars", "host = \"db\"")]));
-    let with = |text: &str| Values::of(&root(None, &[("terraform.tfvars", text)]));
+    let applied = Values::from_expr(&root(Some("pin"), &[("terraform.tfvars", "host = \"db\"")]));
+    let with = |text: &str| Values::from_expr(&root(None, &[("terraform.tfvars", text)]));
     assert_eq!(applied.omitted_by(&with("host = \"db\"")), ["password"]);
     assert!(with("host = \"db\"").are_among(&applied));
     assert!(!with("host = \"elsewhere\"").are_among(&applied));

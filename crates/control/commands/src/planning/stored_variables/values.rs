@@ -71,7 +71,7 @@ pub(super) struct Values {
 }
 
 impl Values {
-    pub(super) fn of(properties: &Expr) -> Self {
+    pub(super) fn from_expr(properties: &Expr) -> Self {
         let mut values = Self::default();
         for (name, encoded) in mapping(properties, PUBLIC_ENVIRONMENT).unwrap_or_default() {
             let assignment = decoded(&encoded).unwrap_or_default();

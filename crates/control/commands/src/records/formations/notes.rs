@@ -19,7 +19,7 @@ pub(crate) fn notes(
     let mut resolved = resolved_parameters(template, supplied);
     if let Some(Json::Object(values)) = &mut resolved {
         // These lack `no_echo`, but only secret properties use them.
-        let literals = Literals::of(desired, catalog);
+        let literals = Literals::from_desired(desired, catalog);
         let is_secret =
             |value: &&mut Json| value.as_str().is_some_and(|text| literals.has_only_in_secrets(text));
         values.values_mut().filter(is_secret).for_each(|value| *value = NO_ECHO.into());

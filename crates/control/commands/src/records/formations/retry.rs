@@ -25,7 +25,7 @@ pub struct FailedDeploy {
 
 impl FailedDeploy {
     /// The record of a deploy; `None` if an earlier release has planned it.
-    pub fn of(pending: PendingDeploy, ending: &Ending<'_>) -> Option<Self> {
+    pub fn new(pending: PendingDeploy, ending: &Ending<'_>) -> Option<Self> {
         let origin = pending.origin?;
         let mut parameters = match pending.resolved_parameters {
             Some(Json::Object(resolved)) => resolved,

@@ -6,7 +6,7 @@
 use super::policies::{PolicyDoc, policy_docs, users_of};
 use super::{NamedStack, StackDoc, StackRecord};
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId};
-use formwork_deploy::authorise::{Clearance, Effect};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect};
 use formwork_forma_model::PolicyView;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -72,19 +72,19 @@ pub(crate) async fn policy_change(
         stack.doc.shared_policies().any(|used| used == label) && !stack.doc.guest_of.contains_key(label)
     };
     let users = stacks.iter().filter(is_owner).map(|stack| stack.doc.label.clone()).collect();
-    let keeper = match named.get(label).and_then(|doc| doc.author.as_ref()) {
-        Some(author) => {
-            Some(author.keeper.clone().checked(&services.authenticator, services.clock.now()).await?)
-        }
+    let owning_credential = match named.get(label).and_then(|doc| doc.author.as_ref()) {
+        Some(author) => Some(
+            author.owning_credential.clone().checked(&services.authenticator, services.clock.now()).await?,
+        ),
         None => None,
     };
-    Ok(Effect::Policy { label: label.to_owned(), users, keeper, destroys })
+    Ok(Effect::Policy { label: label.to_owned(), users, owning_credential, destroys })
 }
 
 /// The version with which a caller's stack becomes a guest of a policy; `None` if the caller may change that policy.
 pub(crate) async fn version_as_guest(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     label: &str,
     named: &NamedPolicies,
     stacks: &[StackRecord],
@@ -92,8 +92,8 @@ pub(crate) async fn version_as_guest(
     let policy = named.get(label).map(|doc| doc.policy.clone());
     // A reference to a policy that does not exist must not reserve its label.
     let is_owner = match policy {
-        Some(_) => clearance.would_allow(policy_change(services, label, named, stacks, false).await?).await?,
-        None => clearance.may_destroy_all(),
+        Some(_) => caller.would_allow(policy_change(services, label, named, stacks, false).await?).await?,
+        None => caller.may_destroy_all(),
     };
     Ok((!is_owner).then(|| GuestVersion { generation: named.generation(label), policy }))
 }
@@ -130,7 +130,7 @@ pub(crate) async fn earlier_versions(
 
 /// The latest version of a policy that acts on all guests, once a caller has changed the policy to `changed`.
 pub(crate) async fn version_for_guests(
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     changed: &PolicyDoc,
     named: &NamedPolicies,
     stacks: &[StackRecord],
@@ -138,8 +138,8 @@ pub(crate) async fn version_for_guests(
     let label = changed.label.as_str();
     let users = users_of(label, stacks).map(str::to_owned).collect();
     let destroys = PolicyView(&changed.policy).is_ttl();
-    if clearance
-        .would_allow(Effect::Policy { label: label.to_owned(), users, keeper: None, destroys })
+    if caller
+        .would_allow(Effect::Policy { label: label.to_owned(), users, owning_credential: None, destroys })
         .await?
     {
         let generation = named.generation(label) + 1;

@@ -412,7 +412,7 @@ pub(super) fn record_writes(
 ) -> Result<RecordChanges, ControlError> {
     let mut writes = Vec::new();
     let mut settings = Vec::new();
-    let references = ReferenceNames::of(&plan.steps);
+    let references = ReferenceNames::from_steps(&plan.steps);
     for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
         let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
         let origin = origin.of_stack(forma, label);

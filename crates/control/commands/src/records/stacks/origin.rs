@@ -31,7 +31,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    pub fn of(options: &RequestOptions) -> Self {
+    pub fn from_options(options: &RequestOptions) -> Self {
         Self {
             project: options.source.project.clone(),
             file: options.source.file.clone(),
@@ -337,7 +337,7 @@ pub(crate) struct Owners {
 
 impl Owners {
     /// `None` for a project without an id, which ownership does not restrict.
-    pub(crate) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
+    pub(crate) fn from_origin(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
         let stacks =
             stacks.into_iter().filter_map(|stack| Some((stack.label, stack.source_project?))).collect();
         Some(Self { project: origin.project.clone()?, stacks })
@@ -369,7 +369,8 @@ pub(crate) async fn check_plan_deletes(
     forma: Option<&Forma>,
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, options, .. } = *context;
-    let is_added = |row: &&Row| PatchMark::of(row.declared_metadata()).is_some_and(|mark| mark.is_created);
+    let is_added =
+        |row: &&Row| PatchMark::from_metadata(row.declared_metadata()).is_some_and(|mark| mark.is_created);
     let added: BTreeSet<&RowId> = prepared.rows.iter().filter(is_added).map(|row| &row.id).collect();
     // By label, whether the stack loses only what patches have added.
     let mut labels = BTreeMap::new();
@@ -386,7 +387,7 @@ pub(crate) async fn check_plan_deletes(
     for stack in losing.iter_mut().filter(|stack| labels.get(&stack.label) == Some(&true)) {
         stack.resources_file = None;
     }
-    Origin::of(options).check_deletes(&losing, forma)
+    Origin::from_options(options).check_deletes(&losing, forma)
 }
 
 /// A finding about a stack's origin, at its place in the forma.

@@ -6,7 +6,7 @@ use super::{StackDoc, StackRecord};
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::reserved::OUTPUT_TYPES;
 use formwork_core_model::{Object, Path, ProjectId, Row, Stored};
-use formwork_deploy::authorise::{Clearance, Effect};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect};
 use formwork_forma_model::{Forma, ImportedRoot, RootCandidate, RootState, StateQuestion, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -82,7 +82,7 @@ fn is_gone(forma: &Forma, stack: &str, states: &RecordedStates) -> bool {
 fn root_of(row: &Row) -> Option<&Object> {
     row.current
         .as_ref()
-        .filter(|object| is_module_call(&row.type_name) && CallView::of(&object.sent).is_root())
+        .filter(|object| is_module_call(&row.type_name) && CallView::new(&object.sent).is_root())
 }
 
 /// The roots that have taken the place of a state, or else some that may have.
@@ -91,7 +91,7 @@ fn root_of(row: &Row) -> Option<&Object> {
 /// The store fails.
 pub async fn find_imported_root(
     services: &Services,
-    clearance: &Clearance,
+    caller: &AuthorisedCaller,
     project: &ProjectId,
     question: &StateQuestion,
 ) -> Result<Vec<ImportedRoot>, ControlError> {
@@ -116,7 +116,7 @@ pub async fn find_imported_root(
     }
     let mut answers = Vec::new();
     for (stack, row) in roots {
-        if !clearance.would_allow(Effect::Refer(stack.clone())).await? {
+        if !caller.would_allow(Effect::Refer(stack.clone())).await? {
             answers.push(ImportedRoot { is_match, ..ImportedRoot::default() });
             continue;
         }
@@ -182,7 +182,7 @@ async fn confirmed_root(
         let is_other = recorded.is_some_and(|own| {
             question.backend.as_ref() != Some(&own.backend) || own.address.is_some() && own.backend != "local"
         });
-        let call = root_of(row).map(|object| CallView::of(&object.sent));
+        let call = root_of(row).map(|object| CallView::new(&object.sent));
         !is_other
             && call.is_some_and(|call| {
                 call.source() == Some(&candidate.source) && call.workspace() == Some(&candidate.workspace)

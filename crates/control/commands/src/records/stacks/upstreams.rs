@@ -2,7 +2,7 @@
 
 use super::outputs::references;
 use super::{StackDoc, known_stack, labels_of, stack_labels};
-use formwork_core_model::{Handover, Json, Plan, ProjectId, RefTarget};
+use formwork_core_model::{Json, Plan, PlanAttachments, ProjectId, RefTarget};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};
 use formwork_services::error::ControlError;
@@ -10,7 +10,7 @@ use formwork_services::services::Services;
 use std::collections::BTreeSet;
 
 /// Orders the stacks of a merged forma's plan as its files say. The order also holds through its unchanged stacks.
-pub(crate) fn order_as_declared(forma: &Forma, plan: &mut Plan, handover: &mut Handover) {
+pub(crate) fn order_as_declared(forma: &Forma, plan: &mut Plan, attachments: &mut PlanAttachments) {
     if !forma.is_merged() {
         return;
     }
@@ -21,7 +21,7 @@ pub(crate) fn order_as_declared(forma: &Forma, plan: &mut Plan, handover: &mut H
             walk.add(&label, of_part(part, &plan.project));
         }
     }
-    order_stacks(plan, handover, &walk.found);
+    order_stacks(plan, attachments, &walk.found);
 }
 
 /// Records the dependencies that a merged forma declares for a stack. A file by itself does not know them, and keeps them.
@@ -40,7 +40,7 @@ pub(crate) async fn order_as_applied(
     services: &Services,
     forma: Option<&Forma>,
     plan: &mut Plan,
-    handover: &mut Handover,
+    attachments: &mut PlanAttachments,
 ) -> Result<(), ControlError> {
     let project = &plan.project;
     let labels = labels_of(plan);
@@ -60,7 +60,7 @@ pub(crate) async fn order_as_applied(
         }
         walk.add(&label, upstreams);
     }
-    order_stacks(plan, handover, &walk.found);
+    order_stacks(plan, attachments, &walk.found);
     Ok(())
 }
 

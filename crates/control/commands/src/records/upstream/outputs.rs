@@ -94,7 +94,7 @@ fn unescaped_key(key: &str) -> &str {
 pub(super) struct DeclaredOutputs(pub(super) BTreeMap<String, Option<Expr>>);
 
 impl DeclaredOutputs {
-    pub(super) fn of(doc: Option<&StackDoc>, project: &ProjectId) -> Self {
+    pub(super) fn from_record(doc: Option<&StackDoc>, project: &ProjectId) -> Self {
         let mut declared = BTreeMap::new();
         for (name, stored) in doc.into_iter().flat_map(|doc| &doc.outputs) {
             let value = if is_sealed(stored) { None } else { wire::read_value(stored.clone(), project).ok() };
@@ -175,7 +175,7 @@ impl PresentOutputs {
         }
         let mut values = BTreeMap::new();
         if let Some(record) = StackDoc::load(reader, stack_id(project, name).as_str()).await? {
-            let declared = DeclaredOutputs::of(Some(&record.doc), project);
+            let declared = DeclaredOutputs::from_record(Some(&record.doc), project);
             let mut rows = StackRows::new();
             declared.load_rows(reader, project, &mut rows).await?;
             for name in declared.0.keys() {

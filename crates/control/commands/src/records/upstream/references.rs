@@ -22,7 +22,8 @@ pub(super) struct SentValue {
 pub(super) fn sent_values(row: &Row, project: &ProjectId) -> Vec<SentValue> {
     let mut values = Vec::new();
     let Some(object) = row.current.as_ref().filter(|_| !row.references.is_empty()) else { return values };
-    let ignored = IgnoredChanges::of(row.declared_metadata()).map(|ignored| ignored.paths_in(&object.sent));
+    let ignored =
+        IgnoredChanges::from_metadata(row.declared_metadata()).map(|ignored| ignored.paths_in(&object.sent));
     Annotations::of_row(row).restored(&object.sent, project).for_each_leaf(&mut |path, leaf| {
         let follows = !matches!(leaf, ObservedLeaf::Secret | ObservedLeaf::Once(_));
         let is_ignored = ignored.iter().flatten().any(|ignored| ignored.contains(path));
@@ -82,7 +83,7 @@ fn secret_digests(row: &Row, reference: &Ref, key: &InstanceKey) -> Vec<Digest> 
     }
     if let Some((object, path)) = row.current.as_ref().zip(property(reference)) {
         let wholes =
-            secret_digest_at(&object.echo, &path, key).into_iter().chain(row.secret_mark(key, &path));
+            secret_digest_at(&object.echo, &path, key).into_iter().chain(row.secret_fingerprint(key, &path));
         let part = reference.json.as_ref();
         digests.extend(wholes.map(|whole| part.map_or(whole, |part| digest_of_part(key, whole, part))));
     }

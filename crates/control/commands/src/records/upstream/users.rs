@@ -145,9 +145,9 @@ impl UserFinder<'_> {
             return Ok(changed);
         }
         let stored = StackDoc::load(self.reader, stack.id.as_str()).await?.map(|record| record.doc);
-        let before = DeclaredOutputs::of(stored.as_ref(), project);
+        let before = DeclaredOutputs::from_record(stored.as_ref(), project);
         let written = self.written_record(&stack.id);
-        let after = DeclaredOutputs::of(written.as_ref().or(stored.as_ref()), project);
+        let after = DeclaredOutputs::from_record(written.as_ref().or(stored.as_ref()), project);
         let mut rows = StackRows::new();
         before.load_rows(self.reader, project, &mut rows).await?;
         after.load_rows(self.reader, project, &mut rows).await?;

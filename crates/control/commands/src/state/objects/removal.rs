@@ -6,7 +6,7 @@ use crate::formae::State;
 use crate::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
 use formwork_core_model::{EditRole, Patch, RowId};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_engine::EditQuestion;
@@ -20,7 +20,7 @@ impl State {
     /// `VALIDATION_FAILED` for an address without an object; `OUTCOME_UNKNOWN`, `OPERATION_IN_PROGRESS`.
     pub(crate) async fn add_removals(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         named: &[NamedObjects<'_>],
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
@@ -29,10 +29,10 @@ impl State {
             by_group.entry(&group.1.id).or_insert((*group, Vec::new())).1.push(address.to_string());
         }
         let project = prepared.plan.project.clone();
-        let context = EditContext { clearance, project: &project, targets: &[] };
+        let context = EditContext { caller, project: &project, targets: &[] };
         for (listed, addresses) in by_group.into_values() {
             let (stack, row) = listed;
-            self.pipeline.locks.ensure_idle(clearance, &row.stack).await?;
+            self.pipeline.locks.ensure_idle(caller, &row.stack).await?;
             let group = settled_object(listed)?;
             let edit = Edit::Remove(addresses);
             let question = EditQuestion { edit: &edit, row: Some(row), parcel: None };
@@ -45,7 +45,7 @@ impl State {
                 row.label
             );
             let outcome = Some(edited_group(group, &answer, None)?);
-            let edited = EditedRow { outcome, ..EditedRow::of(stack, row, EditRole::Changes, cause) };
+            let edited = EditedRow { outcome, ..EditedRow::new(stack, row, EditRole::Changes, cause) };
             let removed = answer.edited.removed.iter();
             let patch =
                 removed.flat_map(|address| ObjectChange::new(address, InnerAction::Forget).to_patch());

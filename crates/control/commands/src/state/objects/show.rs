@@ -41,9 +41,8 @@ impl State {
         }
         let Some(group) = row.current.as_ref() else { return Ok(()) };
         let effects = Effects::on_stacks([stack.clone()]);
-        let clearance =
-            &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
-        let context = EditContext { clearance, project, targets: &[] };
+        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
+        let context = EditContext { caller, project, targets: &[] };
         // Removing nothing makes the plugin list the objects in its state.
         let unchanged = Edit::Remove(Vec::new());
         let question = EditQuestion { edit: &unchanged, row: Some(row), parcel: None };

@@ -8,7 +8,7 @@ use formwork_core_model::{
     Cause, EditRole, ErrorCode, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored,
 };
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_engine::EditAnswer;
 use formwork_planner::{RowEdit, add_edit};
 use formwork_plugin::Private;
@@ -31,14 +31,14 @@ pub(super) struct EditedRow<'a> {
 
 impl<'a> EditedRow<'a> {
     /// A stored row that keeps its object.
-    pub(super) fn of(stack: &'a str, row: &'a Row, role: EditRole, cause: String) -> Self {
+    pub(super) fn new(stack: &'a str, row: &'a Row, role: EditRole, cause: String) -> Self {
         Self { stack, label: &row.label, row: Some(row), outcome: None, role, cause }
     }
 
     /// Adds its step to a plan. For a new row, the plan must have the rows of its stack.
     pub(super) fn add_to<'p>(self, prepared: &'p mut PreparedPlan, catalog: &TypeCatalog) -> &'p mut Step {
         let Self { stack, label, row, outcome, role, cause } = self;
-        let PreparedPlan { plan, rows, handover, .. } = prepared;
+        let PreparedPlan { plan, rows, attachments, .. } = prepared;
         let plan = Arc::make_mut(plan);
         let stack = planned_stack(plan, stack).id.clone();
         let before = row.and_then(|row| row.current.as_ref());
@@ -47,7 +47,7 @@ impl<'a> EditedRow<'a> {
         let object = outcome.as_ref().map(|(object, _)| object).or(before);
         let edit = RowEdit { row, stack: &stack, label, object, neighbours: &neighbours };
         let step = add_edit(plan, edit, role, catalog);
-        step.cause = Cause::of(cause, None);
+        step.cause = Cause::new(cause, None);
         // Rules read the objects of a group from its response, and a plain resource from its declaration.
         if step.edit_role() != Some(&EditRole::Follows) {
             step.before = if catalog.is_group(&step.type_name) {
@@ -57,8 +57,8 @@ impl<'a> EditedRow<'a> {
             };
         }
         if let Some((object, private)) = outcome {
-            handover.edited.insert(step.id, object);
-            handover.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
+            attachments.edited.insert(step.id, object);
+            attachments.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
         }
         if let Some(row) = row.filter(|row| rows.iter().all(|known| known.id != row.id)) {
             rows.push(row.clone());
@@ -67,9 +67,16 @@ impl<'a> EditedRow<'a> {
     }
 }
 
-/// A stand-in for a stored group, for an edit that needs no target.
+/// A provisional row for a stored group, for an edit that needs no target.
 pub(super) fn without_target((_, row): &ListedRow, group: &Object) -> Row {
-    stand_in(row.id.clone(), &row.stack, &row.type_name, &row.label, &"".into(), group.native_id.clone())
+    provisional_row(
+        row.id.clone(),
+        &row.stack,
+        &row.type_name,
+        &row.label,
+        &"".into(),
+        group.native_id.clone(),
+    )
 }
 
 /// The [`APPLIED_CONTENT`] of a group's objects after an edit, under their new addresses.

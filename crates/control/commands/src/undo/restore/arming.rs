@@ -8,7 +8,7 @@ use crate::start::AppliedForma;
 use async_trait::async_trait;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, ErrorCode, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -95,7 +95,7 @@ impl RestoreInputs {
 impl RestoreOnFailure for Restorer {
     async fn arm(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &mut PreparedPlan,
         options: &RequestOptions,
         intent: Intent,
@@ -103,7 +103,7 @@ impl RestoreOnFailure for Restorer {
         if prepared.plan.restore != Some(RestoreRole::Apply) {
             return Ok(());
         }
-        let secrets = self.earlier_secrets(clearance, prepared).await?;
+        let secrets = self.earlier_secrets(caller, prepared).await?;
         let warnings = limits::warnings(prepared, &self.services.catalog, &secrets.lost);
         prepared.warnings.extend(warnings);
         if intent == Intent::Run {

@@ -1,6 +1,6 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
 
-use crate::planning::generators::is_holder;
+use crate::planning::generators::is_secret_only;
 use crate::planning::takeovers::can_put_back;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Object, Path, Row, StepId, TargetName};
@@ -68,8 +68,8 @@ impl ChangedResource {
     }
 
     /// Whether its object holds only a secret, so that a replacement loses nothing.
-    pub(super) fn is_holder(&self, catalog: &TypeCatalog) -> bool {
-        is_holder(&self.now.type_name, self.now.declared_metadata(), catalog)
+    pub(super) fn is_secret_only(&self, catalog: &TypeCatalog) -> bool {
+        is_secret_only(&self.now.type_name, self.now.declared_metadata(), catalog)
     }
 
     /// Whether its current object is a replacement.
@@ -80,7 +80,7 @@ impl ChangedResource {
 
     /// The return to its earlier object, if a replacement has only deposed that.
     pub(super) fn reinstatement(&self) -> Option<Reinstatement> {
-        let mut earlier = Reinstatement::of(&self.now.id, self.then.as_ref()?.current.as_ref()?);
+        let mut earlier = Reinstatement::from_object(&self.now.id, self.then.as_ref()?.current.as_ref()?);
         if let Some(target) = &self.moved_to {
             earlier.target = target.clone();
         }

@@ -6,7 +6,7 @@ use super::change::RestoreAction;
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
 use crate::planning::FormaPlanInput;
-use crate::planning::generators::is_inner_holder;
+use crate::planning::generators::is_inner_secret_only;
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
 use formwork_core_model::{
     Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
@@ -119,7 +119,7 @@ impl Survey {
         }
         // Finishing a rotation may replace the objects that hold only the secret, as the apply would have.
         let is_rotated = self.rotated.contains_key(&change.now.id);
-        let may_replace = change.has_lost_object() || is_rotated && change.is_holder(catalog);
+        let may_replace = change.has_lost_object() || is_rotated && change.is_secret_only(catalog);
         if matches!(step.action, Action::Replace | Action::Delete { .. }) && !may_replace {
             return Some(
                 "only a replacement would undo its change, and that would delete its data".to_owned(),
@@ -127,15 +127,17 @@ impl Survey {
         }
         // In a group, such as a module call, the restore may delete only inner objects that the apply has
         // created.
-        let applied = change.write.and_then(|step| GroupChanges::of(&self.plan, self.plan.step(step)?));
+        let applied =
+            change.write.and_then(|step| GroupChanges::from_step(&self.plan, self.plan.step(step)?));
         let is_new = |address: &str| {
             applied.iter().flat_map(|group| &group.objects).any(|object| {
                 object.address == address && (object.action.deletes() || object.action == InnerAction::Create)
             })
         };
-        let is_renewed =
-            |address: &str| is_rotated && is_inner_holder(address, change.now.declared_metadata(), catalog);
-        let older = GroupChanges::of(plan, step)?
+        let is_renewed = |address: &str| {
+            is_rotated && is_inner_secret_only(address, change.now.declared_metadata(), catalog)
+        };
+        let older = GroupChanges::from_step(plan, step)?
             .deleted()
             .find(|address| !is_new(address) && !is_renewed(address))?;
         Some(format!("its return would delete `{older}`, which the apply has not created"))
@@ -144,7 +146,7 @@ impl Survey {
 
 /// The reason against a step that would delete a group's object together with its contents, which no read shows.
 fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
-    let group = GroupChanges::of(plan, step)?;
+    let group = GroupChanges::from_step(plan, step)?;
     let answered = row.current.as_ref().map(|object| &object.echo);
     for properties in step.before.iter().chain(answered) {
         let mut deleted: Vec<&str> = group.deleted().collect();

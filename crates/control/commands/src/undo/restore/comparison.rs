@@ -163,8 +163,8 @@ impl Expectation {
     ) {
         let schema = rules.schema();
         let metadata = after.write.map_or(after.row.declared_metadata(), |step| &step.metadata);
-        let ignored =
-            IgnoredChanges::of(metadata).map(|ignored| ignored.as_answered(Some(schema), live, before));
+        let ignored = IgnoredChanges::from_metadata(metadata)
+            .map(|ignored| ignored.as_answered(Some(schema), live, before));
         let live = ignored.as_ref().unwrap_or(live);
         let attempted =
             after.write.and_then(|step| step.after.as_ref()).map(|after| Stored::Plain(after.masked()));

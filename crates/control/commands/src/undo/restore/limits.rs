@@ -28,7 +28,7 @@ pub(super) fn warnings(
     let rows = by_id(&prepared.rows);
     // The last steps, such as deletes, run only once all others have succeeded, so no restore follows
     // them.
-    let last = LastSteps::of(plan);
+    let last = LastSteps::from_plan(plan);
     let adoptions = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
     let adopted: BTreeSet<&RowRef> = adoptions.map(|step| &step.row).collect();
     let mut warnings = Vec::new();
@@ -76,7 +76,7 @@ fn limit(plan: &Plan, step: &Step, earlier: Option<&Object>, is_adopted: bool) -
         Action::Forget => earlier.is_some() && step.deletion_policy == DeletionPolicy::Retain,
         _ => false,
     };
-    if meets_obstacle && let Some(obstacle) = Obstacle::of(earlier, &[step], step.deletion_policy) {
+    if meets_obstacle && let Some(obstacle) = Obstacle::find(earlier, &[step], step.deletion_policy) {
         return Some(obstacle.warning().to_owned());
     }
     let reason = match (&step.action, step.deletion_policy) {
@@ -193,7 +193,7 @@ pub(super) fn runs(plan: &Plan, step: &Step) -> Vec<String> {
         step.hooks.iter().flat_map(|hooks| hooks.run.iter().filter(|hook| !hooks.undoable.contains(hook)));
     let mut runs: Vec<String> =
         hooks.map(|hook| format!("it runs the {} hook `{}`", hook.event, hook.name)).collect();
-    for object in GroupChanges::of(plan, step).iter().flat_map(|group| &group.objects) {
+    for object in GroupChanges::from_step(plan, step).iter().flat_map(|group| &group.objects) {
         if object.action == InnerAction::Invoke {
             runs.push(format!("it runs `{}`", object.address));
         }
@@ -206,7 +206,7 @@ pub(super) fn losses(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<Str
     if step.action != Action::Update {
         return Vec::new();
     }
-    if let Some(group) = GroupChanges::of(plan, step) {
+    if let Some(group) = GroupChanges::from_step(plan, step) {
         return group
             .deleted()
             .map(|address| format!("it deletes `{address}` at once, with its data"))
@@ -231,9 +231,9 @@ fn is_set<L: Clone>(properties: &Tree<L>, name: &str) -> bool {
 /// Whether a step deletes an object, or one in a group.
 pub(super) fn destroys(plan: &Plan, step: &Step) -> bool {
     step.deletes_object() && !matches!(step.when, Condition::Collided(_))
-        || GroupChanges::of(plan, step).is_some_and(|group| group.deleted().next().is_some())
+        || GroupChanges::from_step(plan, step).is_some_and(|group| group.deleted().next().is_some())
 }
 
 fn adopts_inner_objects(plan: &Plan, step: &Step) -> bool {
-    GroupChanges::of(plan, step).is_some_and(|group| group.adopted().next().is_some())
+    GroupChanges::from_step(plan, step).is_some_and(|group| group.adopted().next().is_some())
 }

@@ -51,7 +51,7 @@ const BACKOFF: Backoff = Backoff::from_millis(100, 5_000);
 /// The number of attempts before objects count as unreachable.
 const ACCESS_ATTEMPTS: u32 = 5;
 /// How long a process on another machine counts as planning the restore of an apply that it has seen fail.
-const ATTENDANCE_MILLIS: u64 = 60_000;
+const RESTORE_CLAIM_MILLIS: u64 = 60_000;
 
 /// The consent to a restore's deletes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Restorer {
 
     /// Waits in a task of its own until an apply ends, and restores it if it has failed.
     fn attend(self: &Arc<Self>, apply: &OperationId) {
-        let Some(attending) = self.services.attendance.claim(apply) else { return };
+        let Some(attending) = self.services.pending_restores.claim(apply) else { return };
         let restorer = Arc::clone(self);
         let apply = apply.clone();
         let work = async move {
@@ -145,30 +145,33 @@ impl Restorer {
 
     /// The apply of a note, if it has ended and no living process attends it.
     async fn abandoned_apply(&self, note: &RestoreNote) -> Result<Option<OperationRecord>, ControlError> {
-        if self.services.attendance.has(&note.apply) {
+        if self.services.pending_restores.has(&note.apply) {
             return Ok(None);
         }
         let Some(apply) = self.services.reader.operation(&note.apply).await? else { return Ok(None) };
         let Some(ended_at) = apply.finished_at else { return Ok(None) };
         // The note is read again, since the apply may have ended only just now.
-        let Some(note) = RestoreNote::of(&*self.services.reader, &apply.id).await? else { return Ok(None) };
-        let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.services.attendance.owner) else {
+        let Some(note) = RestoreNote::for_apply(&*self.services.reader, &apply.id).await? else {
+            return Ok(None);
+        };
+        let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.services.pending_restores.owner)
+        else {
             return Ok(Some(apply));
         };
-        // Attendance has no lease. Describe it as one, to reuse the engine's test for a dead process.
+        // A pending restore has no lease. Describe it as one, to reuse the engine's test for a dead process.
         let holder = LeaseHolder {
             stack: "".into(),
             operation: apply.id.clone(),
             owner,
             since: ended_at,
-            expires_at: ended_at.plus(ATTENDANCE_MILLIS),
+            expires_at: ended_at.plus(RESTORE_CLAIM_MILLIS),
         };
         Ok(self.services.runs.is_gone(&holder).then_some(apply))
     }
 
     /// Starts the restore of one of the [abandoned](Self::abandoned) applies, unless another task does.
     pub async fn take_up(&self, apply: &OperationId, deletes: RestoreDeletes) -> Result<(), ControlError> {
-        let Some(_attending) = self.services.attendance.claim(apply) else { return Ok(()) };
+        let Some(_attending) = self.services.pending_restores.claim(apply) else { return Ok(()) };
         self.restore(apply, deletes, Unreachable::Postpone).await
     }
 
@@ -201,7 +204,7 @@ impl Restorer {
                         },
                     });
                 }
-            } else if let Some(note) = RestoreNote::of(&*self.services.reader, id).await?
+            } else if let Some(note) = RestoreNote::for_apply(&*self.services.reader, id).await?
                 && self.reason_to_skip(&note, &plan).await?.is_none()
             {
                 let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
@@ -256,21 +259,21 @@ impl Restorer {
     ) -> Result<(), ControlError> {
         let record = self.services.reader.operation(apply).await?;
         let Some(record) = record.filter(|record| record.status.is_final()) else { return Ok(()) };
-        let Some(note) = RestoreNote::of(&*self.services.reader, apply).await? else { return Ok(()) };
+        let Some(note) = RestoreNote::for_apply(&*self.services.reader, apply).await? else { return Ok(()) };
         let plan = self.services.reader.plan(apply).await?;
         let plan = plan.ok_or_else(|| ControlError::not_found("Plan", apply.as_str()))?;
         if let Some(reason) = self.reason_to_skip(&note, &plan).await? {
             return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
         }
-        let caller = self.caller_of(&record).await?;
+        let principal = self.caller_of(&record).await?;
         let effects = Effects::on_stacks(crate::records::stacks::labels_of(&plan));
-        let clearance =
-            self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
+        let caller =
+            self.pipeline.authoriser.authorise(&principal, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
         let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
         let mut survey = self.survey(apply, plan, &inputs, deletes).await?;
         loop {
-            let Err(error) = self.start(&clearance, &survey, &inputs).await else { return Ok(()) };
+            let Err(error) = self.start(&caller, &survey, &inputs).await else { return Ok(()) };
             let is_unreachable = is_about_access(&error);
             // A temporary error goes to the caller, which retries. Only a refusal narrows the restore.
             if max_retries(&error) > 0

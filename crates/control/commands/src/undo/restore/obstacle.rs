@@ -16,7 +16,7 @@ pub(super) enum Obstacle {
 
 impl Obstacle {
     /// The obstacle to undoing a resource's `steps`. `earlier` is its object before them, and `policy` applies after them.
-    pub(super) fn of(earlier: Option<&Object>, steps: &[&Step], policy: DeletionPolicy) -> Option<Self> {
+    pub(super) fn find(earlier: Option<&Object>, steps: &[&Step], policy: DeletionPolicy) -> Option<Self> {
         let has = |action: Action| steps.iter().any(|step| step.action == action);
         match (earlier, policy) {
             (Some(earlier), _) if earlier.certainty == Certainty::Tainted => Some(Self::NeverComplete),

@@ -108,7 +108,7 @@ pub(super) fn intended_report(
 }
 
 fn creates_in_group(plan: &Plan, step: &Step) -> bool {
-    GroupChanges::of(plan, step)
+    GroupChanges::from_step(plan, step)
         .is_some_and(|group| group.objects.iter().any(|object| object.action == InnerAction::Create))
 }
 
@@ -186,7 +186,7 @@ fn intended(
         }
         RestoreAction::Return if change.stays_put => with(NotRestored, "its move is not undone"),
         RestoreAction::Return if is_lost => {
-            if catalog.hints().is_fully_described(&change.now.type_name) || change.is_holder(catalog) {
+            if catalog.hints().is_fully_described(&change.now.type_name) || change.is_secret_only(catalog) {
                 Intended { proof: Proof::Read, ..with(Recreated, "the apply had deleted its object") }
             } else {
                 with(Recreated, "the apply had deleted its object, with any data in it")

@@ -27,7 +27,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::guards::restore_losses::refuse;
 use formwork_deploy::assess::{AssessRequest, PlannedCommand};
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::restore::{ReportDoc, close, note_removal};
@@ -58,7 +58,7 @@ impl Restorer {
     /// A refusal, after which a narrower restore may pass; any other error of starting an operation.
     pub(super) async fn start(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         survey: &Survey,
         inputs: &RestoreInputs,
     ) -> Result<(), ControlError> {
@@ -70,7 +70,7 @@ impl Restorer {
         let marked: Vec<&Row> = marked.map(|change| &change.now).collect();
         let mut records = inputs.records.writes(&self.services, project, &refilled, &marked).await?;
         let prepared = if survey.has_work() {
-            Some(Box::pin(self.prepare(clearance, survey, inputs, &mut declarations)).await?)
+            Some(Box::pin(self.prepare(caller, survey, inputs, &mut declarations)).await?)
         } else {
             None
         };
@@ -93,7 +93,7 @@ impl Restorer {
         records.push(note_removal(&survey.apply));
         prepared.records = records;
         let stack = prepared.plan.stacks.first().map_or_else(|| "".into(), |stack| stack.id.clone());
-        let request = AssessRequest { clearance, options: &inputs.options, intent: Intent::Run };
+        let request = AssessRequest { caller, options: &inputs.options, intent: Intent::Run };
         let mut assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         assessed.add_report(&survey.apply, report);
         let operation = NewOperation {
@@ -133,7 +133,7 @@ impl Restorer {
             };
             resource.alias = self.alias(survey, change, row);
             let values =
-                EarlierValues::of(change, inputs.before.get(&row.id), &survey.plan, &self.services.catalog);
+                EarlierValues::new(change, inputs.before.get(&row.id), &survey.plan, &self.services.catalog);
             let adjustment = match (values, &row.current) {
                 (Some(values), _) => values.declare(&mut resource),
                 (None, Some(object)) => Adjustment::new(&resource, object.clone()),
@@ -215,7 +215,7 @@ impl Restorer {
         let kept_before = kept_paths(&resource.properties);
         let now = Some(change.now.clone()).filter(|now| now.current.is_some());
         let undone = Undone { then: change.then.clone(), now, versions: Vec::new(), obstacle: None };
-        let present = PresentSecrets::of(&[undone], std::slice::from_ref(&change.now));
+        let present = PresentSecrets::new(&[undone], std::slice::from_ref(&change.now));
         present.keep(std::slice::from_mut(resource), &self.services.catalog, &self.services.key);
         let mut lost = kept_paths(&resource.properties);
         lost.retain(|path| !kept_before.contains(path));
@@ -243,16 +243,16 @@ impl Restorer {
     /// Plans the restore from the earlier declarations, and checks that plan.
     async fn prepare(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         survey: &Survey,
         inputs: &RestoreInputs,
         declarations: &mut [Declaration],
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
-        input.consultation = self.pipeline.consultant.consultation(clearance, None);
-        input.consultation.is_approved = true;
-        input.consultation.opinions.ignores_dry_runs = true;
-        input.relocations.may_connect = clearance.may_connect();
+        input.provider_plan_cache = self.pipeline.provider_planner.provider_plan_cache(caller, None);
+        input.provider_plan_cache.is_approved = true;
+        input.provider_plan_cache.opinions.ignores_dry_runs = true;
+        input.relocations.may_connect = caller.may_connect();
         // The planner gets adjusted rows, so that it plans nothing but the restore.
         let mut view = RowView { masked: vacating(survey), ..RowView::default() };
         for (id, change) in survey.changes.iter().filter(|(_, change)| !change.is_staying()) {
@@ -274,12 +274,12 @@ impl Restorer {
         let unchanged = rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id));
         input.skips.leave_unread(unchanged);
         input.view = Some(view);
-        self.planner.load(clearance, &mut input).await?;
+        self.planner.load(caller, &mut input).await?;
         survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
         let mut adjustments = self.keep_later_changes(survey, inputs, declarations, &mut input);
-        Box::pin(pin_references(&self.planner, clearance, &mut input, &mut adjustments, Pinning::All)).await;
+        Box::pin(pin_references(&self.planner, caller, &mut input, &mut adjustments, Pinning::All)).await;
         let options = PlanOptions {
             for_guards: PlannedCommand::Restore { keeps_drift: survey.rows_keeping_drift() },
             dependents: Dependents::Stay,
@@ -287,7 +287,7 @@ impl Restorer {
             puts_back: true,
             ..PlanOptions::automatic()
         };
-        let mut planned = self.planner.plan_desired(clearance, input, options).await?;
+        let mut planned = self.planner.plan_desired(caller, input, options).await?;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();
         record_unadjusted(plan, &planned.input.desired, &adjustments);
@@ -304,10 +304,10 @@ impl Restorer {
         keep_unchanged_outputs(&survey.plan, plan);
         name_hooks_again(plan, &*self.services.catalog, &rows, &BTreeMap::new());
         if survey.plan.order.is_some() {
-            order_as_applied(&self.services, None, plan, &mut planned.output.handover).await?;
+            order_as_applied(&self.services, None, plan, &mut planned.output.attachments).await?;
         }
         planned.input.rows = rows;
-        self.planner.prepare(clearance, planned, Vec::new()).await
+        self.planner.prepare(caller, planned, Vec::new()).await
     }
 
     /// Refuses each resource for which a plan would send a file that has changed since its earlier declaration was applied.
@@ -359,7 +359,7 @@ impl Restorer {
             if let Some(Observation::Present { properties, .. }) = input.observed.get(row)
                 && let (Some(change), Some(resource)) = (survey.changes.get(row), resources.remove(row))
                 && let Some(values) =
-                    EarlierValues::of(change, inputs.before.get(row), &survey.plan, &self.services.catalog)
+                    EarlierValues::new(change, inputs.before.get(row), &survey.plan, &self.services.catalog)
             {
                 *changed_since = values.keep_later_changes(resource, adjustment, properties);
             }
@@ -394,7 +394,7 @@ fn ignore_again(survey: &Survey, plan: &mut Plan) {
             patch: Patch::None,
             after_steps: vec![last.id],
             metadata: last.metadata.with_lifecycle(lifecycle),
-            cause: Cause::of(format!("`{}` ignores its earlier paths again", last.label), None),
+            cause: Cause::new(format!("`{}` ignores its earlier paths again", last.label), None),
             hooks: None,
             recorded: None,
             puts_back: None,
@@ -412,11 +412,11 @@ fn ignore_again(survey: &Survey, plan: &mut Plan) {
 fn vacating(survey: &Survey) -> BTreeMap<RowId, Address> {
     let destinations: Vec<Row> = survey.changes.values().filter_map(ChangedResource::destination).collect();
     let destinations: BTreeMap<&RowId, Address> =
-        destinations.iter().map(|row| (&row.id, Address::of(row))).collect();
+        destinations.iter().map(|row| (&row.id, Address::from_row(row))).collect();
     let taken: BTreeSet<&Address> = destinations.values().collect();
     let mut vacating = BTreeMap::new();
     for (id, change) in survey.changes.iter().filter(|(_, change)| !change.is_staying()) {
-        let address = Address::of(&change.now);
+        let address = Address::from_row(&change.now);
         let vacates = match destinations.get(id) {
             Some(destination) => change.now.current.is_some() && *destination != address,
             None => taken.contains(&address),

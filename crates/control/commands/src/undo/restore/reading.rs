@@ -46,7 +46,7 @@ impl Restorer {
                 return Ok(None);
             }
             loop {
-                let claim = self.services.attendance.claim(&restore_id(&apply.id));
+                let claim = self.services.pending_restores.claim(&restore_id(&apply.id));
                 let Some(mut report) = report_of(&*self.services.reader, apply).await? else {
                     return Ok(None);
                 };
@@ -78,10 +78,10 @@ impl Restorer {
     async fn read_again(&self, apply: &OperationRecord, baseline: &Baseline) -> Result<Reads, ControlError> {
         let plan = self.services.reader.plan(&apply.id).await?;
         let plan = plan.ok_or_else(|| ControlError::not_found("Plan", apply.id.as_str()))?;
-        let caller = self.caller_of(apply).await?;
+        let principal = self.caller_of(apply).await?;
         let effects = Effects::on_stacks(labels_of(&plan));
-        let clearance =
-            self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
+        let caller =
+            self.pipeline.authoriser.authorise(&principal, &plan.project, Purpose::Apply, effects).await?;
         let stacks: BTreeSet<_> =
             apply.stacks.iter().filter(|stack| !is_target_stack(stack)).cloned().collect();
         if let Some(reason) = self.later_operation(&apply.id, &plan, &stacks).await? {
@@ -94,7 +94,7 @@ impl Restorer {
         self.pipeline.versions.follow(stacks).await?;
         let rows = present_rows(baseline, &all);
         let readable: Vec<Row> = rows.values().filter(|row| self.is_readable(row)).cloned().collect();
-        let observed = self.pipeline.observer.observe(&clearance, &plan.project, &readable, &all).await?;
+        let observed = self.pipeline.observer.observe(&caller, &plan.project, &readable, &all).await?;
         Ok(Reads { plan, rows, observed })
     }
 

@@ -146,7 +146,7 @@ fn is_used_by(change: &ChangedResource, user: &ChangedResource, properties: &[St
     let is_named = || {
         change.now.current.as_ref().is_some_and(|object| {
             // A create that overwrites may have taken the user's earlier object.
-            let same = Reinstatement::of(&change.now.id, object);
+            let same = Reinstatement::from_object(&change.now.id, object);
             properties.iter().any(|sent| names(sent, object))
                 || user.now.deposed.iter().any(|old| same.is_of(old))
         })

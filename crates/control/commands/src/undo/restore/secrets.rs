@@ -9,7 +9,7 @@ use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,
     ProjectId, Row, RowId, Secret, Step, StepId, Stored, digest_of, omitted_secrets,
 };
-use formwork_deploy::authorise::Clearance;
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::secrets::kept_secrecy::own_digest;
 use formwork_forma_model::wire;
@@ -32,11 +32,11 @@ impl Restorer {
     /// Collects the secrets that a plan's updates and early deletes replace: from the request, the state or a read.
     pub(super) async fn earlier_secrets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
     ) -> Result<EarlierSecrets, ControlError> {
         let plan = &*prepared.plan;
-        let last = LastSteps::of(plan);
+        let last = LastSteps::from_plan(plan);
         let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let declared: BTreeMap<String, &Secret<Json>> = prepared
             .secrets
@@ -65,7 +65,7 @@ impl Restorer {
                     .iter()
                     .filter_map(|(path, _)| drifted_secret(&object.echo, properties, path))
                     .collect();
-                secrets.add_all(self.read_secrets(clearance, &plan.project, row, drifted).await);
+                secrets.add_all(self.read_secrets(caller, &plan.project, row, drifted).await);
             }
             if row.declared_metadata().texts_slot().is_some() {
                 let with_texts =
@@ -91,7 +91,7 @@ impl Restorer {
             });
             // Look for the other changed secrets in the state, or read them from the provider.
             let wanted: Vec<Digest> = replaced.iter().map(|(_, digest)| *digest).collect();
-            secrets.add_all(self.read_secrets(clearance, &plan.project, row, wanted).await);
+            secrets.add_all(self.read_secrets(caller, &plan.project, row, wanted).await);
             replaced.retain(|(_, digest)| !secrets.found.contains_key(&digest.hex()));
             let mut lost: Vec<Path> = replaced.into_iter().map(|(path, _)| path).collect();
             lost.extend(self.added_write_only(step, &object.sent));
@@ -112,7 +112,7 @@ impl Restorer {
 
     async fn read_secrets(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         row: &Row,
         wanted: Vec<Digest>,
@@ -120,7 +120,7 @@ impl Restorer {
         if wanted.is_empty() {
             return Vec::new();
         }
-        self.pipeline.observer.sent_secrets(clearance, project, row, wanted).await
+        self.pipeline.observer.sent_secrets(caller, project, row, wanted).await
     }
 
     /// The write-only secrets that an update adds. No declaration from the past takes one away.

@@ -68,7 +68,7 @@ impl Restorer {
         inputs: &RestoreInputs,
         deletes: RestoreDeletes,
     ) -> Result<Survey, ControlError> {
-        let progress = ApplyProgress::of(&plan, &self.services.reader.journal(apply).await?);
+        let progress = ApplyProgress::from_journal(&plan, &self.services.reader.journal(apply).await?);
         // The history has the rows as they were before the apply.
         let mut earlier = EarlierRows { rows: inputs.data_sources.clone(), ..EarlierRows::default() };
         let mut rows = HashMap::new();
@@ -223,7 +223,7 @@ impl Restorer {
                 survey.changes.extend(survey.untouched.remove_entry(&id));
                 if let Some(user) = survey.changes.get_mut(&id)
                     && user.reinstatement().is_some()
-                    && user.is_holder(&self.services.catalog)
+                    && user.is_secret_only(&self.services.catalog)
                 {
                     user.intended = RestoreAction::Stay("its replacement stays".to_owned());
                 }
@@ -333,7 +333,7 @@ fn action_for(
     let earlier = then.as_ref().and_then(|then| then.current.as_ref());
     let policy = now.current.as_ref().map(|object| object.deletion_policy);
     let policy = policy.or(now.intent.as_ref().map(|intent| intent.deletion_policy)).unwrap_or_default();
-    let obstacle = Obstacle::of(earlier, effective, policy);
+    let obstacle = Obstacle::find(earlier, effective, policy);
     // A resource that existed returns, unless that is impossible.
     if earlier.is_some() {
         return if now.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create) {
@@ -386,7 +386,7 @@ fn needs_lookup(row: &Row) -> bool {
 
 impl ApplyProgress {
     /// Replays the journal of an apply.
-    fn of(plan: &Plan, journal: &[JournalEntry]) -> Self {
+    fn from_journal(plan: &Plan, journal: &[JournalEntry]) -> Self {
         let mut progress = Self { succeeded: succeeded_steps(journal), ..Self::default() };
         for entry in journal {
             match &entry.entry {
@@ -411,7 +411,7 @@ impl ApplyProgress {
                         && (step.may_replace() || matches!(outcome, Outcome::Present { deposes: true, .. }))
                     {
                         let replacements = progress.replacements.entry(row.clone()).or_default();
-                        replacements.push(Reinstatement::of(row, object));
+                        replacements.push(Reinstatement::from_object(row, object));
                     }
                 }
                 _ => {}
@@ -467,7 +467,7 @@ impl Survey {
 /// Whether every step of an apply has succeeded, apart from those that waited for all others. Some of these may have deleted
 /// the only other copy of the data in a new object.
 pub(super) fn is_past_return(plan: &Plan, journal: &[JournalEntry]) -> bool {
-    let last = LastSteps::of(plan);
+    let last = LastSteps::from_plan(plan);
     let succeeded = succeeded_steps(journal);
     let is_needed =
         |step: &&Step| step.action != Action::NoOp && !matches!(step.action, Action::Cleanup { .. });

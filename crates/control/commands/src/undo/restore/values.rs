@@ -35,7 +35,7 @@ pub(super) fn reads_own_values(catalog: &TypeCatalog, type_name: &TypeName) -> b
 
 impl<'a> EarlierValues<'a> {
     /// `None` if the earlier declaration is all that is known of the resource's values.
-    pub(super) fn of(
+    pub(super) fn new(
         change: &'a ChangedResource,
         before: Option<&'a Before>,
         apply: &'a Plan,

@@ -36,7 +36,7 @@ use formwork_core_model::{
     StackDesired, StackKey, stricter,
 };
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::authorise::{Clearance, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -112,14 +112,14 @@ impl Formae {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, purpose, Effect::Stack(request.stack.clone()).into())
                 .await?;
             check_project_exists(&self.services, &project).await?;
-            let (prepared, checks) = self.prepare_rollback(clearance, &project, request).await?;
-            let request = AssessRequest { clearance, options: &request.options, intent };
+            let (prepared, checks) = self.prepare_rollback(caller, &project, request).await?;
+            let request = AssessRequest { caller, options: &request.options, intent };
             let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
@@ -128,11 +128,11 @@ impl Formae {
     /// Rebuilds the earlier declarations and plans them. Returns the plan, and the checks that it has yet to pass.
     async fn prepare_rollback(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &RollBack,
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
-        let origin = Origin::of(&request.options);
+        let origin = Origin::from_options(&request.options);
         let stack = known_stack(&self.services, project, &request.stack).await?;
         self.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let docs = NamedStack::docs(std::slice::from_ref(&stack));
@@ -146,7 +146,7 @@ impl Formae {
         let imported = new.filter(|row| Takeover::is_import(row) && taken_over.contains_key(&row.id));
         let released: BTreeSet<RowId> = imported.map(|row| row.id.clone()).collect();
         taken_over.retain(|row, _| !released.contains(row));
-        let secrets = PresentSecrets::of(&undone, &now);
+        let secrets = PresentSecrets::new(&undone, &now);
         let Selected { undone, excluded, kept } = without_excluded(undone, &now, &taken_over, request)?;
         // Only a plan shows which files would be sent, so plan until no further resource must stay.
         let inputs = InputChecker {
@@ -166,7 +166,7 @@ impl Formae {
                 left: &left,
                 secrets: &secrets,
             };
-            let (planned, found) = Box::pin(self.plan_rollback(clearance, project, request, scope)).await?;
+            let (planned, found) = Box::pin(self.plan_rollback(caller, project, request, scope)).await?;
             if !Box::pin(inputs.leave_more(&mut left, &undone, &planned.output, &planned.input.rows)).await? {
                 warnings.extend(found);
                 break planned;
@@ -201,7 +201,7 @@ impl Formae {
         if !planned.output.plan.is_no_op() && !undoes_only_patches {
             warnings.push(source_differs(request));
         }
-        let (mut prepared, checks) = self.planner.prepare(clearance, planned, warnings).await?;
+        let (mut prepared, checks) = self.planner.prepare(caller, planned, warnings).await?;
         add_earlier_records(&mut prepared, &|row| {
             undone.iter().find(|resource| resource.row().id == *row)?.then.as_ref()?.current.as_ref()
         });
@@ -213,7 +213,7 @@ impl Formae {
     /// Plans the return of the resources that are neither excluded nor left alone. Returns the plan and its warnings.
     async fn plan_rollback(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &RollBack,
         scope: Scope<'_>,
@@ -241,31 +241,27 @@ impl Formae {
         let stacks = vec![StackDesired { resources, ..empty }];
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
-        input.consultation = self.pipeline.consultant.consultation(clearance, request.options.plan_hash);
-        input.consultation.is_approved = request.options.review_id.is_some();
-        input.consultation.has_applied_inputs = true;
-        input.consultation.postpone_roots();
+        input.provider_plan_cache =
+            self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
+        input.provider_plan_cache.is_approved = request.options.review_id.is_some();
+        input.provider_plan_cache.has_applied_inputs = true;
+        input.provider_plan_cache.postpone_roots();
         input.skips.leave_unread(excluded.iter().cloned().chain(left.rows()));
         input.released.clone_from(released);
         input.relocations.facts.is_from_history = true;
         input.scope.stacks.insert(stack.id.clone());
         input.sources.add_whole_stack(&stack.id, now);
-        self.planner.load(clearance, &mut input).await?;
+        self.planner.load(caller, &mut input).await?;
         references::check_references(&input)?;
-        let changed = Box::pin(pin_references(
-            &self.planner,
-            clearance,
-            &mut input,
-            &mut adjustments,
-            Pinning::Outside,
-        ))
-        .await;
+        let changed =
+            Box::pin(pin_references(&self.planner, caller, &mut input, &mut adjustments, Pinning::Outside))
+                .await;
         warnings.extend(changed.pinned.iter().map(|(label, path)| reference_differs(label, path)));
         warnings.extend(changed.followed.iter().map(|(label, path)| reference_followed(label, path)));
         let options = options::plan_options(request, &input.desired);
-        let mut open = Box::pin(self.planner.begin_plan(clearance, input, options)).await?;
-        let first = Box::pin(self.plan_around_excluded(clearance, &mut open.input, excluded)).await?;
-        let mut planned = Box::pin(self.planner.finish_plan(clearance, open, first)).await?;
+        let mut open = Box::pin(self.planner.begin_plan(caller, input, options)).await?;
+        let first = Box::pin(self.plan_around_excluded(caller, &mut open.input, excluded)).await?;
+        let mut planned = Box::pin(self.planner.finish_plan(caller, open, first)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         let groups =
@@ -324,12 +320,12 @@ impl Formae {
     /// its drift is not overwritten unseen.
     async fn plan_around_excluded(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
         excluded: &BTreeSet<RowId>,
     ) -> Result<PlanOutput, ControlError> {
         loop {
-            let planning = self.planner.consulted_plan(clearance, input).await?;
+            let planning = self.planner.consulted_plan(caller, input).await?;
             check_not_replaced(&planning.plan, excluded)?;
             let mut must_read = false;
             for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
@@ -338,7 +334,7 @@ impl Formae {
             if !must_read {
                 return Ok(planning);
             }
-            self.planner.load(clearance, input).await?;
+            self.planner.load(caller, input).await?;
         }
     }
 }

@@ -133,7 +133,7 @@ pub(super) fn taken_over(all: &[Undone], catalog: &TypeCatalog) -> BTreeMap<RowI
     };
     // A resource that existed then is no new parent, since a rename may change the id of its object.
     let is_new_or_taken =
-        |undone: &&Undone| undone.then.is_none() || Takeover::of(undone.row(), catalog).is_some();
+        |undone: &&Undone| undone.then.is_none() || Takeover::from_row(undone.row(), catalog).is_some();
     let present = all
         .iter()
         .filter(|undone| undone.obstacle.is_none())
@@ -159,8 +159,10 @@ pub(super) async fn has_only_patches_since(
         let Some(plan) = reader.plan_outline(&operation.id).await? else { return Ok(false) };
         let is_additive =
             plan.stacks.iter().any(|own| own.id == *stack && own.ownership == Ownership::Additive);
-        let is_marked =
-            plan.steps.iter().any(|step| step.action.has_effect() && PatchMark::of(&step.metadata).is_some());
+        let is_marked = plan
+            .steps
+            .iter()
+            .any(|step| step.action.has_effect() && PatchMark::from_metadata(&step.metadata).is_some());
         if !is_additive || !is_marked {
             return Ok(false);
         }

@@ -42,7 +42,7 @@ struct SentVersions {
 
 impl PresentSecrets {
     /// Collects the earlier and the latest sent properties of the changed resources. `now` has all rows of the stack.
-    pub(crate) fn of(undone: &[Undone], now: &[Row]) -> Self {
+    pub(crate) fn new(undone: &[Undone], now: &[Row]) -> Self {
         let mut resources = BTreeMap::new();
         for resource in undone {
             let Some(then) = &resource.then else { continue };
@@ -62,7 +62,7 @@ impl PresentSecrets {
             resources.insert(then.id.clone(), versions);
         }
         let latest = resources.values().map(|versions| &versions.latest);
-        let stated = StatedSecrets::of(now.iter().filter_map(sent).chain(latest));
+        let stated = StatedSecrets::from_sent(now.iter().filter_map(sent).chain(latest));
         Self { resources, stated }
     }
 

@@ -50,11 +50,11 @@ pub(super) async fn hint(
 /// The apply of a stack's file in an operation, with the flags that select its stacks. `project` is the one that the rollback names.
 fn apply_command(about: &Provenance, stack: &str, project: Option<&ProjectId>) -> String {
     // The usual flag would clash with a variable of the same name.
-    let has_namesake = about.variables.contains_key("environment");
+    let has_name_conflict = about.variables.contains_key("environment");
     let arguments = [
         (" ", about.files.get(stack).or(about.report.file.as_ref()).map(String::as_str)),
         (
-            if has_namesake { " --formwork-environment " } else { " --environment " },
+            if has_name_conflict { " --formwork-environment " } else { " --environment " },
             about.report.environment.as_deref(),
         ),
         (" --project-id ", project.map(ProjectId::as_str)),

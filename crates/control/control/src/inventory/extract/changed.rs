@@ -5,7 +5,7 @@
 use super::{ExtractInput, Extractor};
 use formwork_core_model::{Catalog as _, Object, Observation, ProjectId, Row, RowId, Stored, target_stack};
 use formwork_deploy::authorise::{Effects, Purpose};
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_forma_model::extract::Loss;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -31,7 +31,14 @@ impl Extractor {
         let probe = |&position: &usize| {
             let found = &input.resources[position];
             let native_id = found.native_id.clone()?;
-            Some(stand_in(id(position), &stack, &found.type_name, &found.label, &found.target, native_id))
+            Some(provisional_row(
+                id(position),
+                &stack,
+                &found.type_name,
+                &found.label,
+                &found.target,
+                native_id,
+            ))
         };
         let probes: Vec<Row> = discovered.keys().filter_map(probe).collect();
         if probes.is_empty() {
@@ -75,10 +82,9 @@ impl Extractor {
         for target in probes.iter().filter_map(Row::target) {
             effects.add_use(target.as_str());
         }
-        let clearance =
-            self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
+        let caller = self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
         let targets = self.services.reader.rows(&target_stack(project)).await?;
-        self.pipeline.observer.observe(&clearance, project, probes, &targets).await
+        self.pipeline.observer.observe(&caller, project, probes, &targets).await
     }
 
     /// The names of the properties that differ from the discovered ones. Discovery stores no secrets and no contents.

@@ -9,8 +9,8 @@ use formwork_core_model::{
     Catalog as _, Json, Label, PluginHints, ProjectId, Row, RowId, Secret, TypeName, target_stack,
 };
 use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_deploy::shared::secrets::former_secrets;
-use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Loss, ManagedObject, Origin, declare_parts_once};
 use formwork_identity::Principal;
@@ -35,7 +35,7 @@ impl Extractor {
             if resource.stack.is_some() || !imports(&resource.type_name) {
                 return None;
             }
-            let row = stand_in(
+            let row = provisional_row(
                 id(position),
                 &stack,
                 &resource.type_name,
@@ -54,12 +54,11 @@ impl Extractor {
         for target in requests.iter().filter_map(|(row, _)| row.target()) {
             effects.add_use(target.as_str());
         }
-        let clearance =
-            &self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
+        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::List, effects).await?;
         let mut answers = self
             .pipeline
             .importer
-            .import_in_place(clearance, project, requests, &self.services.reader.rows(&stack).await?)
+            .import_in_place(caller, project, requests, &self.services.reader.rows(&stack).await?)
             .await?;
         let rows = self.pipeline.locator.rows_of(project).await?;
         let mut former = former_secrets::load(&*self.services.reader, project).await?;
@@ -74,7 +73,7 @@ impl Extractor {
                     // The plugin does not know which values were secret while the object was managed.
                     if let Some(native_id) = &resource.native_id {
                         let declaration = found.answer.declaration.as_ref().map(Secret::expose);
-                        let paths = former.of(&resource.type_name, native_id);
+                        let paths = former.paths(&resource.type_name, native_id);
                         let paths = paths
                             .filter(|path| declaration.is_some_and(|declared| path.get(declared).is_some()));
                         found.answer.secret_paths.extend(paths.cloned());

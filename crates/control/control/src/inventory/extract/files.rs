@@ -3,7 +3,7 @@
 use super::{ExtractInput, Extractor};
 use formwork_core_model::{Observation, PluginHints, ProjectId, RowId, target_stack};
 use formwork_deploy::authorise::{Effects, Purpose};
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -26,12 +26,12 @@ impl Extractor {
         if !input.resources.iter().any(lacks_content) {
             return Ok(());
         }
-        let clearance = &self
+        let caller = &self
             .pipeline
             .authoriser
             .authorise(principal, project, Purpose::Apply, Effects::default())
             .await?;
-        let closed = clearance.closed_targets(Purpose::Apply).await?;
+        let closed = caller.closed_targets(Purpose::Apply).await?;
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());
         let mut effects = Effects::default();
@@ -40,7 +40,7 @@ impl Extractor {
             let Some(native_id) = &file.native_id else { continue };
             if lacks_content(file) && !closed.contains(file.target.as_str()) {
                 effects.add_use(file.target.as_str());
-                probes.push(stand_in(
+                probes.push(provisional_row(
                     id(position),
                     &stack,
                     &file.type_name,
@@ -50,11 +50,11 @@ impl Extractor {
                 ));
             }
         }
-        clearance.authorise(effects).await?;
+        caller.authorise(effects).await?;
         let mut seen = self
             .pipeline
             .observer
-            .observe(clearance, project, &probes, &self.services.reader.rows(&stack).await?)
+            .observe(caller, project, &probes, &self.services.reader.rows(&stack).await?)
             .await?;
 
         for (position, mut file) in std::mem::take(&mut input.resources).into_iter().enumerate() {

@@ -222,7 +222,7 @@ impl Extractor {
         };
         let reports = std::mem::take(&mut input.reports);
         let with_texts = std::mem::take(&mut input.with_texts);
-        let mut written = blocking::spawn(move || output.of(input)).await??;
+        let mut written = blocking::spawn(move || output.render(input)).await??;
         for report in &mut written.forma.reports {
             if matches!(report.loss, Loss::Secret { flag: Some(_) })
                 && with_texts.contains(&(report.stack.clone(), report.label.clone()))
@@ -377,13 +377,13 @@ impl Extractor {
             if !used.contains(&label) {
                 continue;
             }
-            let target = TargetView::of(&object.sent);
+            let target = TargetView::new(&object.sent);
             let declared = properties_of(&self.services, project, &row, &mut Rows::new()).await?;
             input.configs.extend(of_row(&row));
             input.targets.push(FoundTarget {
                 label,
                 namespace: target.namespace().unwrap_or_default().into(),
-                config: TargetView::of(&declared).config().unwrap_or_default(),
+                config: TargetView::new(&declared).config().unwrap_or_default(),
                 discoverable: target.is_discoverable(),
                 place: target.place().map(str::to_owned),
                 reaping: target.reaping().as_ref().map(Stored::masked).filter(|reaping| !reaping.is_null()),

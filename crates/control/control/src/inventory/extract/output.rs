@@ -25,7 +25,7 @@ pub(super) struct Renderer {
 
 impl Renderer {
     /// Renders the input in the requested format, for the API versions that its targets use.
-    pub(super) fn of(&self, mut input: ExtractInput) -> Result<ExtractedForma, ControlError> {
+    pub(super) fn render(&self, mut input: ExtractInput) -> Result<ExtractedForma, ControlError> {
         let manifests = self.schemas.as_ref().map(|schemas| schemas.versions()).unwrap_or_default();
         let is_extensible = |namespace: &str| {
             self.schemas.as_ref().is_some_and(|schemas| schemas.adding_command(namespace).is_some())
@@ -36,7 +36,7 @@ impl Renderer {
             if self.request.location == SchemaLocation::Remote && self.request.format == ExtractFormat::Pkl {
                 Dispatch::unversioned()
             } else {
-                Dispatch::of(&configs, &manifests, self.request.location)
+                Dispatch::from_configs(&configs, &manifests, self.request.location)
                     .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?
             };
         for resource in &mut input.resources {
@@ -71,7 +71,7 @@ impl Renderer {
         let mut reports = Vec::new();
         input.resources = self.writer.declarable(input.resources, &types, &mut reports);
         let written = if self.request.format == ExtractFormat::Formation {
-            template::of(&input, &*self.catalog, &mut reports)
+            template::from_input(&input, &*self.catalog, &mut reports)
         } else {
             let written = self.writer.document(&self.writer_request(&input, &packages), &types, &mut reports);
             reports.extend(deletions(&reports, &input.resources));

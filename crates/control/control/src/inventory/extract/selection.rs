@@ -28,7 +28,11 @@ impl Candidate {
     }
 
     pub(super) fn unmanaged(doc: &UnmanagedDoc) -> Self {
-        Self { key: key_of_doc(doc), properties: doc.properties.masked(), tags: Tags::of(&doc.properties) }
+        Self {
+            key: key_of_doc(doc),
+            properties: doc.properties.masked(),
+            tags: Tags::from_properties(&doc.properties),
+        }
     }
 }
 

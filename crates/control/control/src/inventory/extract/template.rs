@@ -52,7 +52,7 @@ pub(super) fn secret_parameter() -> Json {
 }
 
 /// The template of targets and resources.
-pub(super) fn of(input: &ExtractInput, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
+pub(super) fn from_input(input: &ExtractInput, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
     let (mut resources, without_target): (Vec<_>, Vec<_>) = input.resources.iter().partition(|resource| {
         !resource.has_target() || input.targets.iter().any(|target| target.label == resource.target)
     });

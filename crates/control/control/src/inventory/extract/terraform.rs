@@ -8,9 +8,9 @@ use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
 };
-use formwork_deploy::authorise::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_deploy::locate::scopes::{Location, Scopes};
-use formwork_deploy::shared::stand_ins::{stand_in, target_stand_in};
+use formwork_deploy::shared::provisional_rows::{provisional_row, provisional_target_row};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
@@ -78,7 +78,7 @@ impl Extractor {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             let effect = Effect::Stack(request.stack.clone());
-            let clearance = &self
+            let caller = &self
                 .pipeline
                 .authoriser
                 .authorise(principal, &project, Purpose::Apply, effect.into())
@@ -97,8 +97,8 @@ impl Extractor {
             self.pipeline.versions.adopt_to_apply([stack_id(&project, &request.stack)].into()).await?;
             self.pipeline.versions.check_installed(request.objects.iter().map(|object| &object.type_name))?;
             self.check_importable(&project, &request).await?;
-            let imported = self.import_all(clearance, &project, &request).await?;
-            self.check_unmanaged(clearance, &project, &request, &imported).await?;
+            let imported = self.import_all(caller, &project, &request).await?;
+            self.check_unmanaged(caller, &project, &request, &imported).await?;
             let input = extract_input(&project, request, imported);
             self.write_extract(options, project, input).await
         })
@@ -150,7 +150,7 @@ impl Extractor {
     /// Each object with its declaration; `None` if it no longer exists.
     async fn import_all(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &ExtractTerraform,
     ) -> Result<Vec<Option<ImportedObject>>, ControlError> {
@@ -160,7 +160,7 @@ impl Extractor {
         for object in &request.objects {
             used.add_use(object.target.as_str());
         }
-        clearance.authorise(used).await?;
+        caller.authorise(used).await?;
         // Add placeholders for the targets that the forma will declare, and authorise those too.
         let stored = targets.len();
         for target in &request.targets {
@@ -170,19 +170,25 @@ impl Extractor {
             }
             targets.push(new_target(project, target));
         }
-        clearance.authorise(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
+        caller.authorise(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|object| (&object.target, &object.type_name)).collect();
-        self.pipeline.host.check_host_to_import(clearance, project, &targets, &uses).await?;
+        self.pipeline.host.check_host_to_import(caller, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
             let source = ImportSource::TerraformState(Secret::new(object.instance.expose().clone()));
-            let row =
-                stand_in(id(position), &stack, &object.type_name, &object.label, &object.target, "".into());
+            let row = provisional_row(
+                id(position),
+                &stack,
+                &object.type_name,
+                &object.label,
+                &object.target,
+                "".into(),
+            );
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
         let mut answers =
-            self.pipeline.importer.import_in_place(clearance, project, asked.collect(), &targets).await?;
+            self.pipeline.importer.import_in_place(caller, project, asked.collect(), &targets).await?;
         let mut imported = Vec::new();
         let mut problems = BTreeMap::<_, Vec<_>>::new();
         // A target on which every object is gone is probably misconfigured, which is an error.
@@ -212,14 +218,14 @@ impl Extractor {
     /// Rejects objects that a resource of another stack or label manages.
     async fn check_unmanaged(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         project: &ProjectId,
         request: &ExtractTerraform,
         imported: &[Option<ImportedObject>],
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
         let new_targets = request.targets.iter().map(|target| new_target(project, target).into());
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, clearance).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, caller).with_new_targets(new_targets);
         let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };
@@ -235,10 +241,10 @@ impl Extractor {
     }
 }
 
-/// A stand-in for a target that the forma will declare.
+/// A provisional row for a target that the forma will declare.
 fn new_target(project: &ProjectId, FoundTarget { label, namespace, config, .. }: &FoundTarget) -> Row {
     let sent = serde_json::json!({ "namespace": &**namespace, "config": config.as_plain() });
-    target_stand_in(&target_stack(project), &label.as_str().into(), Stored::Plain(sent))
+    provisional_target_row(&target_stack(project), &label.as_str().into(), Stored::Plain(sent))
 }
 
 fn check_no_problems(problems: &[String]) -> Result<(), ControlError> {

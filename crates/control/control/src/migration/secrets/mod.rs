@@ -143,7 +143,9 @@ impl ClearSecrets {
             self.capabilities(&object.type_name).into_iter().flat_map(|found| found.credential_outputs);
         let secrets = [&earlier.sent, &earlier.echo].into_iter().flat_map(secret_paths_of);
         for path in secrets.chain(outputs.map(|name| Path::root().key(name))) {
-            object.kept_marks.extend(before.secret_mark(&self.key, &path).map(|mark| (path.pointer(), mark)));
+            object
+                .kept_marks
+                .extend(before.secret_fingerprint(&self.key, &path).map(|mark| (path.pointer(), mark)));
         }
         // The users of a value that was in the clear can compare it only with its own digest.
         let marks = &mut object.kept_marks;
@@ -230,10 +232,10 @@ mod tests {
         let before = row_with("webhook", &values, &values);
         let mut row = before.clone();
         assert!(secrets.conceal_objects(&mut row));
-        let mark = before.secret_mark(&secrets.key, &name);
-        assert_ne!(row.secret_mark(&secrets.key, &name), mark);
+        let mark = before.secret_fingerprint(&secrets.key, &name);
+        assert_ne!(row.secret_fingerprint(&secrets.key, &name), mark);
         secrets.keep_marks(&before, &mut row);
-        assert_eq!(row.secret_mark(&secrets.key, &name), mark);
+        assert_eq!(row.secret_fingerprint(&secrets.key, &name), mark);
     }
 
     #[test]

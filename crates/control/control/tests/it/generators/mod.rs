@@ -1,11 +1,11 @@
 //! Generated secrets and their rotation (INV-43).
 
-mod holders;
 mod list;
 mod postponed;
 mod publishing;
 mod relabelled;
 mod retained;
+mod secret_only_stores;
 
 use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};

@@ -1,4 +1,4 @@
-//! Providers plan a rotation with stand-ins for the new values.
+//! Providers plan a rotation with dummy values for the new values.
 
 use super::*;
 use crate::effects::allow;
@@ -113,7 +113,7 @@ async fn a_replacement_that_a_dry_run_finds_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stand_in_carries_no_secret_of_another_stack_for_a_caller_who_may_only_plan() {
+async fn a_dummy_value_carries_no_secret_of_another_stack_for_a_caller_who_may_only_plan() {
     let Scene { control, admin, project, provider, .. } =
         Scene::with_generator(&json!({ "role": { "name": "role" } })).await;
     let world = World { control, admin, project, provider: ScriptedPlugin::new("MEM", Cloud::default()) };

@@ -24,7 +24,7 @@ struct Edit {
 }
 
 impl CodeEdits {
-    pub(super) fn of(CodeChange { applied, declared }: &CodeChange) -> Self {
+    pub(super) fn from_change(CodeChange { applied, declared }: &CodeChange) -> Self {
         let mut edits = BTreeMap::new();
         for name in applied.keys().chain(declared.keys()) {
             let before = applied.get(name);
@@ -100,7 +100,7 @@ mod tests {
 
     fn difference(approved: [&str; 2], planned: [&str; 2]) -> Option<String> {
         let edits = |[applied, declared]: [&str; 2]| {
-            CodeEdits::of(&CodeChange { applied: code(applied), declared: code(declared) })
+            CodeEdits::from_change(&CodeChange { applied: code(applied), declared: code(declared) })
         };
         let stored: CodeEdits = serde_json::from_value(serde_json::json!(edits(approved))).unwrap();
         stored.first_difference(&edits(planned), "root")

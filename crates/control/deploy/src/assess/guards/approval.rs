@@ -34,7 +34,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     let mut required = Requirements::load(&*assessor.services.reader, &plan.project).await?;
     let taken_over = assessment.facts.places.taken_over();
     let changed = assessor.approvals.changed_stacks(plan);
@@ -43,7 +43,7 @@ pub(super) async fn check(
     // The plan also needs the approval of stacks that it does not change, if it reaches their places or objects.
     let mut guardians = Box::pin(places::guardians(context, &mut assessment.facts, &mut required)).await?;
     if !required.stacks.is_empty() {
-        let deleted = super::in_use::PlatformChanges::of(context).deleted;
+        let deleted = super::in_use::PlatformChanges::from_context(context).deleted;
         for name in assessor.approvals.reached_by_deletion(&plan.project, &deleted, false).await? {
             guardians.insert(name, "A delete would take one of its objects along, or detach it.".to_owned());
         }
@@ -87,7 +87,7 @@ pub(super) async fn check(
     }
     let message = format!(
         "This plan needs approval: it changes {}",
-        stacks_in_words(clearance, &plan.project, guarded.keys())
+        stacks_in_words(caller, &plan.project, guarded.keys())
     );
     let mut warning = Diagnostic::warning(ErrorCode::ProtectedResource, Path::root(), message);
     let reason = guardians.into_values().next();
@@ -98,10 +98,10 @@ pub(super) async fn check(
 
     let advice = if needs_operation {
         // Auto-reconcile needs no approval to restore values that were approved before.
-        if clearance.actor.as_str() == RECONCILER && has_approved_values && only_restores(prepared) {
+        if caller.actor.as_str() == RECONCILER && has_approved_values && only_restores(prepared) {
             return Ok(());
         }
-        if may_skip_approval(clearance, &plan.project, guarded.keys()) {
+        if may_skip_approval(caller, &plan.project, guarded.keys()) {
             "Add `--submit` to request a review, or `--emergency REASON` if the change cannot wait for one."
         } else {
             "Add `--submit` to request a review."
@@ -120,16 +120,16 @@ pub(super) async fn check(
         let subjects = stacks.changed.iter().map(String::as_str).collect();
         let refused = RefusedChange {
             project: &plan.project,
-            action: clearance.action(),
+            action: caller.action(),
             stacks: &stacks.guarded,
             subjects,
         };
-        assessor.approvals.audit_refusal(clearance, refused).await?;
+        assessor.approvals.audit_refusal(caller, refused).await?;
     }
     let advice = reason.map_or_else(|| advice.to_owned(), |reason| format!("{reason} {advice}"));
     assessment.refuse(
         RefusalKind::NeedsApproval,
-        approval_required(clearance, &plan.project, guarded.keys(), &advice),
+        approval_required(caller, &plan.project, guarded.keys(), &advice),
     );
     Ok(())
 }
@@ -167,7 +167,7 @@ async fn approved_review(
         // A submitter who may only plan cannot ask a new target where it leads.
         let message = format!(
             "The approval does not cover {}, which this plan changes too. Submit it again, with the permission to apply it.",
-            stacks_in_words(context.clearance, &record.project, uncovered.into_iter())
+            stacks_in_words(context.caller, &record.project, uncovered.into_iter())
         );
         return Err(ControlError::new(ErrorCode::PlanOutdated, message));
     }

@@ -65,7 +65,7 @@ fn refusal(cascaded: &[CascadedChange<'_>]) -> ControlError {
     };
     let message = format!("{} {remedy}", summary(cascaded));
     let mut error = ControlError::new(ErrorCode::StillReferenced, message);
-    error.subjects = cascaded.iter().map(|change| Subject::of(change.step)).collect();
+    error.subjects = cascaded.iter().map(|change| Subject::from_step(change.step)).collect();
     error.with_meta(serde_json::json!({ "dependents": listed }))
 }
 

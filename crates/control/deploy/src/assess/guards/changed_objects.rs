@@ -23,7 +23,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, options, assessor, .. } = *context;
     let is_review = options.review_id.is_some();
     // The holder of a lock may be changing the objects. A review reads them anyway: the lock may be gone when it
     // starts.
@@ -65,11 +65,11 @@ pub(super) async fn check(
     let is_taken_over = |row: &Row| row.target().is_some_and(|target| taken_over.contains(target.as_str()));
     let (moved, others): (Vec<Row>, Vec<Row>) = rows.iter().cloned().partition(is_taken_over);
     let observer = &assessor.observer;
-    let mut observed = observer.observe(clearance, &plan.project, &others, &prepared.rows).await?;
+    let mut observed = observer.observe(caller, &plan.project, &others, &prepared.rows).await?;
 
     observed.extend(
         observer
-            .observe_into(clearance, &plan.project, moved, &prepared.rows, Share::Whole, &Arc::default())
+            .observe_into(caller, &plan.project, moved, &prepared.rows, Share::Whole, &Arc::default())
             .await?,
     );
     for row in &rows {
@@ -160,9 +160,10 @@ fn is_as_planned(plan: &Plan, step: &Step, object: &Object, seen: &Stored) -> bo
             return false;
         }
     }
-    let mark = baseline(plan.abilities(&step.type_name).plans, ignored.as_ref(), seen, &object.sent);
+    let fingerprint = baseline(plan.abilities(&step.type_name).plans, ignored.as_ref(), seen, &object.sent);
     let sending = step.after.as_ref().and_then(Planned::comparable).map(Stored::Plain);
-    !Reread { seen, mark: &mark, sent: Some(&object.sent), sending: sending.as_ref() }.has_drifted(plan, step)
+    !Reread { seen, fingerprint: &fingerprint, sent: Some(&object.sent), sending: sending.as_ref() }
+        .has_drifted(plan, step)
 }
 
 /// The names of the properties that differ from what the plan saw, in parentheses after a space.

@@ -5,7 +5,7 @@
 //!
 //! # Terms
 //!
-//! - A *resident* is a managed object that could be deleted along with a container.
+//! - A *contained object* is a managed object that could be deleted along with a container.
 
 mod ask;
 mod inventory;
@@ -14,7 +14,7 @@ pub(super) mod parents;
 
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{Assessor, GuardContext};
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::describe::contents::DeletedContents;
 use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
@@ -29,10 +29,10 @@ use formwork_store_core::UseFilter;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The deletes of a plan at one target, and the residents: the managed objects that could go with them.
+/// The deletes of a plan at one target, and the contained objects: the managed objects that could go with them.
 struct DeletionSite<'a> {
     deletions: Vec<&'a Deletion<'a>>,
-    residents: Vec<(&'a ObjectState<'a>, Sameness)>,
+    contained_objects: Vec<(&'a ObjectState<'a>, Sameness)>,
 }
 
 /// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
@@ -46,7 +46,7 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let (found, contents) =
-        context.assessor.contents_of(context.clearance, context.prepared, &assessment.facts.places).await?;
+        context.assessor.contents_of(context.caller, context.prepared, &assessment.facts.places).await?;
     assessment.facts.contents = contents;
     if found.has_errors() {
         let error = ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found));
@@ -60,7 +60,7 @@ impl Assessor {
     /// The errors and warnings about the contents of all objects that a plan deletes, and the plugins' answers.
     async fn contents_of(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
         places: &Places,
     ) -> Result<(Diagnostics, DeletedContents), ControlError> {
@@ -77,9 +77,9 @@ impl Assessor {
         let others = self.rows_outside(prepared, &near).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let stack_names = self.names_in(plan, &rows).await?;
-        let hidden = clearance.hidden_among(&stack_names);
-        let reach = clearance.reach().await?;
-        let residents = inventory::residents(prepared, &rows, &*self.services.catalog);
+        let hidden = caller.hidden_among(&stack_names);
+        let reach = caller.reach().await?;
+        let contained_objects = inventory::contained_objects(prepared, &rows, &*self.services.catalog);
 
         // Group the deletes by target and plugin, so that each group needs one call.
         let mut by_target: BTreeMap<_, Vec<&Deletion<'_>>> = BTreeMap::new();
@@ -92,25 +92,25 @@ impl Assessor {
         }
         let mut reported = Scopes::new(&self.locator, ScopeSource::Plugins);
         for deletions in by_target.into_values() {
-            let site = self.site(&mut scopes, project, deletions, &residents).await?;
+            let site = self.site(&mut scopes, project, deletions, &contained_objects).await?;
             let mut facts = self.ask_for_contents(prepared, places, &site).await;
             facts.inside.extend(parents::inside(&site, &facts.answered, &*self.services.catalog));
             for loss in judge::losses(plan, &site, &facts.inside) {
-                let resident = loss.resident;
+                let contained_object = loss.contained_object;
                 let objects = [
-                    (resident.location(project), resident.echo),
+                    (contained_object.location(project), contained_object.echo),
                     (loss.deletion.location(project), Some(&loss.deletion.object.echo)),
                 ];
-                let is_one_target =
-                    resident.stack == objects[1].0.stack && resident.target == objects[1].0.target;
-                let trusts_source =
-                    resident.policy == DeletionPolicy::Delete && reach.includes(resident.stack);
+                let is_one_target = contained_object.stack == objects[1].0.stack
+                    && contained_object.target == objects[1].0.target;
+                let trusts_source = contained_object.policy == DeletionPolicy::Delete
+                    && reach.includes(contained_object.stack);
                 let type_name = &loss.deletion.object.type_name;
                 // The recorded scopes may not show whether two targets lead to one place. Only then are plugins asked.
                 let source = if loss.same_scope == Sameness::Same { &mut scopes } else { &mut reported };
                 // The caller may not connect to that stack's target, so use only its recorded scope.
-                if !reach.includes(resident.stack)
-                    && plan.stacks.iter().all(|planned| planned.id != *resident.stack)
+                if !reach.includes(contained_object.stack)
+                    && plan.stacks.iter().all(|planned| planned.id != *contained_object.stack)
                 {
                     source.use_only_record_of(objects[0].0).await?;
                 }
@@ -127,7 +127,9 @@ impl Assessor {
                 };
                 match same_scope {
                     Sameness::Different => {}
-                    _ if hidden.contains(loss.resident.stack) => found.push(loss.concealed(same_scope)),
+                    _ if hidden.contains(loss.contained_object.stack) => {
+                        found.push(loss.concealed(same_scope))
+                    }
                     _ => found.push(loss.diagnostic(same_scope, &stack_names)),
                 }
             }
@@ -139,7 +141,7 @@ impl Assessor {
         Ok((found, contents))
     }
 
-    /// The stacks and formations that may have a resident for one of the deletes: an object of the same plugin, at a target
+    /// The stacks and formations that may have a contained object for one of the deletes: an object of the same plugin, at a target
     /// that is not known to have another scope.
     async fn stacks_near(
         &self,
@@ -160,7 +162,7 @@ impl Assessor {
             let location = Location { project, stack: &shared, target: &target };
             let mut is_apart = true;
             for site in sites.values() {
-                // A damaged scope fails only the plans that have a resident at its target.
+                // A damaged scope fails only the plans that have a contained object at its target.
                 is_apart &= matches!(compare(scopes, location, *site).await, Ok(Sameness::Different));
             }
             if !is_apart && !target.as_str().is_empty() {
@@ -205,7 +207,7 @@ impl Assessor {
         self.services.conventions.names_of(&*self.services.reader, &plan.project, stacks).await
     }
 
-    /// Pairs the deletes at one target with the residents that could go with them: those of the same plugin that are
+    /// Pairs the deletes at one target with the contained objects that could go with them: those of the same plugin that are
     /// not known to be in another scope.
     async fn site<'a>(
         &self,
@@ -214,33 +216,35 @@ impl Assessor {
         mut deletions: Vec<&'a Deletion<'a>>,
         all: &'a [ObjectState<'a>],
     ) -> Result<DeletionSite<'a>, ControlError> {
-        let mut residents = Vec::new();
-        let Some(&first) = deletions.first() else { return Ok(DeletionSite { deletions, residents }) };
+        let mut contained_objects = Vec::new();
+        let Some(&first) = deletions.first() else {
+            return Ok(DeletionSite { deletions, contained_objects });
+        };
         let plugin = self.plugin_key(&first.object.type_name);
         let own = self.target_key(&first.step.stack, &first.object.target.name);
         let mut known = BTreeMap::from([(own, Sameness::Same)]);
         let mut kept = BTreeSet::new();
-        for resident in all {
-            if self.plugin_key(resident.type_name) != plugin {
+        for contained_object in all {
+            if self.plugin_key(contained_object.type_name) != plugin {
                 continue;
             }
-            let target = self.target_key(resident.stack, resident.target);
+            let target = self.target_key(contained_object.stack, contained_object.target);
             let same_scope = match known.get(&target) {
                 Some(same_scope) => *same_scope,
-                None => compare(scopes, resident.location(project), first.location(project)).await?,
+                None => compare(scopes, contained_object.location(project), first.location(project)).await?,
             };
             known.insert(target, same_scope);
-            if same_scope == Sameness::Same && resident.is_declared() {
-                kept.extend(resident.native_id.map(|id| (resident.type_name, id)));
+            if same_scope == Sameness::Same && contained_object.is_declared() {
+                kept.extend(contained_object.native_id.map(|id| (contained_object.type_name, id)));
             }
             if same_scope != Sameness::Different {
-                residents.push((resident, same_scope));
+                contained_objects.push((contained_object, same_scope));
             }
         }
         // No delete is sent for an object that a remaining resource also has.
         deletions
             .retain(|deletion| !kept.contains(&(&deletion.object.type_name, &deletion.object.native_id)));
-        Ok(DeletionSite { deletions, residents })
+        Ok(DeletionSite { deletions, contained_objects })
     }
 
     /// Identifies a target: by its name if it is shared, and otherwise also by the stack that declares it.

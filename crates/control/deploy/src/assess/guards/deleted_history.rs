@@ -11,7 +11,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let PlatformChanges { deletes, deleted, .. } = PlatformChanges::of(context);
+    let PlatformChanges { deletes, deleted, .. } = PlatformChanges::from_context(context);
     if deleted.is_empty() {
         return Ok(());
     }
@@ -22,7 +22,8 @@ pub(super) async fn check(
         let Some(history) = histories.get(id.as_str()) else { continue };
         let message = format!("Deleting `{}` also deletes {history}, which no source declares.", step.label);
         let path = Path::of(["resources"]).key(step.label.as_str());
-        let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, path, message).about(Subject::of(step));
+        let warning =
+            Diagnostic::warning(ErrorCode::BlockedDeletion, path, message).about(Subject::from_step(step));
         assessment.warn([warning.refined(ErrorCode::UnmanagedContents).hint(how_to_keep(step))]);
     }
     Ok(())

@@ -43,13 +43,14 @@ pub(super) async fn check(
         if step.is_none() && plan.steps.iter().all(|step| !is_at(step, target)) {
             continue;
         }
-        let stored = Displacements::of(&*assessor.services.reader, &target.id, options.take_over).await?;
+        let stored =
+            Displacements::for_target(&*assessor.services.reader, &target.id, options.take_over).await?;
         let mut record = stored.clone().unwrap_or_default();
         let places = &assessment.facts.places;
         let is_changed = step.is_some_and(|step| step.action == Action::Update)
             || matches!(places.found.get(target.label.as_str()), Some(PlaceFinding::Arrived(_)));
         if is_changed || !record.entries.is_empty() {
-            let change = TargetChange::of(context, places, target, step).await?;
+            let change = TargetChange::from_step(context, places, target, step).await?;
             change.check(&mut record)?;
             change.add_left_behind(&mut record).await?;
         }
@@ -103,7 +104,7 @@ struct TargetChange<'a> {
 impl<'a> TargetChange<'a> {
     /// Finds the scope and the settings of a target before and after the plan. `step` is the target's last step, if
     /// any.
-    async fn of(
+    async fn from_step(
         context: &'a GuardContext<'a>,
         places: &Places,
         target: &'a Row,
@@ -292,7 +293,7 @@ impl<'a> TargetChange<'a> {
             }
         });
         let mut refusal = ControlError::validation("Nothing was changed.");
-        refusal.subjects = steps.iter().copied().map(Subject::of).collect();
+        refusal.subjects = steps.iter().copied().map(Subject::from_step).collect();
         refusal.with_diagnostics([error.refined(ErrorCode::WrongCluster)])
     }
 }

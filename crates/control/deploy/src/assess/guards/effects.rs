@@ -7,5 +7,5 @@ use crate::assess::assessment::Assessment;
 use formwork_services::error::ControlError;
 
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
-    context.clearance.authorise_plan(context.plan, &context.prepared.rows).await
+    context.caller.authorise_plan(context.plan, &context.prepared.rows).await
 }

@@ -50,7 +50,7 @@ pub(super) async fn check(
     if creates.is_empty() || prepared.is_incomplete || assessment.stops(context.intent) {
         return Ok(());
     }
-    let own = OwnObjects::of(prepared, &assessor.services.catalog);
+    let own = OwnObjects::from_plan(prepared, &assessor.services.catalog);
     // The holder of a lock may be creating the objects.
     let needs_look = |step: &&Step| {
         !assessment.facts.is_locked
@@ -104,13 +104,13 @@ async fn look<'a>(
     context: &GuardContext<'a>,
     creates: impl Iterator<Item = &'a Step>,
 ) -> Result<BTreeMap<StepId, Findings>, ControlError> {
-    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, options, assessor, .. } = *context;
     let new_targets: Vec<&Step> = plan.steps.iter().filter(|step| step.configures_target()).collect();
     let mut steps = HashMap::new();
     let mut questions = Vec::new();
     for step in creates {
         let target = new_targets.iter().copied().find(|target| is_target_of(target, step));
-        if (target.is_none() || clearance.may_connect())
+        if (target.is_none() || caller.may_connect())
             && let Some(question) =
                 Question::about_create(step, target, &prepared.secrets, &assessor.services.key)
         {
@@ -121,13 +121,13 @@ async fn look<'a>(
     if questions.is_empty() {
         return Ok(BTreeMap::new());
     }
-    assessor.host.check_host_for_questions(clearance, &plan.project, &questions, &prepared.rows).await?;
+    assessor.host.check_host_for_questions(caller, &plan.project, &questions, &prepared.rows).await?;
     let is_just_shown =
         options.plan_hash.is_some() && options.saved_at.is_none() && options.review_id.is_none();
     let request = AskRequest {
         project: &plan.project,
-        actor: &clearance.actor,
-        trace: clearance.trace.as_deref(),
+        actor: &caller.actor,
+        trace: caller.trace.as_deref(),
         questions: &questions,
         desired: None,
         rows: &prepared.rows,
@@ -137,7 +137,7 @@ async fn look<'a>(
         members: if is_just_shown { &[FIND_EXISTING, AS_SHOWN] } else { &[FIND_EXISTING] },
     };
     let answers =
-        assessor.handler_limits.enter(&clearance.owner)?.read_batch(assessor.engine.ask(request)).await;
+        assessor.handler_limits.enter(&caller.owner)?.read_batch(assessor.engine.ask(request)).await;
     let answers =
         answers.into_iter().filter(|(_, opinion)| opinion.failure.is_none() && opinion.problems.is_empty());
     Ok(answers.filter_map(|(key, opinion)| Some((*steps.get(&key)?, opinion.findings))).collect())
@@ -171,7 +171,7 @@ fn may_be_cleared(plan: &Plan, step: &Step) -> bool {
 /// Whether the request, or the one that has saved the plan, has `--force` with the step's label.
 fn is_forced(prepared: &PreparedPlan, step: &Step) -> bool {
     prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)))
-        || prepared.handover.overwrites.get(&step.id).is_some_and(|saved| saved.is_forced)
+        || prepared.attachments.overwrites.get(&step.id).is_some_and(|saved| saved.is_forced)
 }
 
 /// An object that a row has, or that its interrupted create may have left.
@@ -196,7 +196,7 @@ struct OwnObjects<'a> {
 }
 
 impl<'a> OwnObjects<'a> {
-    fn of(prepared: &'a PreparedPlan, catalog: &TypeCatalog) -> Self {
+    fn from_plan(prepared: &'a PreparedPlan, catalog: &TypeCatalog) -> Self {
         let plan = &*prepared.plan;
         let mut moved = BTreeMap::new();
         let mut leaving = BTreeSet::new();

@@ -16,6 +16,6 @@ pub(super) async fn check(
     }
     let host = &context.assessor.host;
     assessment.facts.unchecked_targets =
-        host.check_host_to_start(context.clearance, context.plan, &context.prepared.rows).await?;
+        host.check_host_to_start(context.caller, context.plan, &context.prepared.rows).await?;
     Ok(())
 }

@@ -89,7 +89,7 @@ fn overwritten_path(step: &Step, row: &Row, seen: Option<&Observation>, pinned: 
 
 /// The ignored paths in a declaration's metadata or, failing that, the paths `sent` to a provider that plans.
 fn ignored(metadata: &Metadata, sent: Option<&Json>, pinned: &PinnedType) -> Option<IgnoredChanges> {
-    match IgnoredChanges::of(metadata) {
+    match IgnoredChanges::from_metadata(metadata) {
         None if pinned.abilities.plans => IgnoredChanges::of_provider(sent?),
         own => own,
     }

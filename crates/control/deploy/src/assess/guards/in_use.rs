@@ -31,7 +31,7 @@ pub(super) async fn check(
     if assessment.facts.is_locked && context.intent != Intent::Run {
         return Ok(());
     }
-    let PlatformChanges { deletes, deleted, updated } = PlatformChanges::of(context);
+    let PlatformChanges { deletes, deleted, updated } = PlatformChanges::from_context(context);
     if deleted.is_empty() {
         return Ok(());
     }
@@ -67,7 +67,7 @@ pub(super) async fn check(
 
 impl<'p> PlatformChanges<'p> {
     /// Collects the platform objects that a plan deletes and updates. The result is empty for a plan that deletes none.
-    pub(super) fn of(context: &GuardContext<'p>) -> Self {
+    pub(super) fn from_context(context: &GuardContext<'p>) -> Self {
         let plan = context.plan;
         let rows = &context.prepared.rows;
         let mut touched = Self::default();

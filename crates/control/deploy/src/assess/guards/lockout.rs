@@ -20,7 +20,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, .. } = *context;
+    let GuardContext { plan, prepared, caller, .. } = *context;
     if context.intent != Intent::Review && context.options.review_id.is_none() {
         return Ok(());
     }
@@ -33,7 +33,7 @@ pub(super) async fn check(
         };
         if has_secret(target)
             && let Some(endpoint) = planned_endpoint(step, target, &prepared.secrets)
-            && (clearance.may_connect() || only_adjusts(target, &endpoint.row))
+            && (caller.may_connect() || only_adjusts(target, &endpoint.row))
             && let Some(failure) = failure_at(context, &endpoint).await?
         {
             let message = format!(
@@ -100,7 +100,7 @@ fn planned_endpoint(step: &Step, target: &Row, slots: &SecretSlots) -> Option<En
 
 /// Why a target's objects cannot be reached at an endpoint; `None` if they can, or if it has none.
 async fn failure_at(context: &GuardContext<'_>, endpoint: &Endpoint) -> Result<Option<String>, ControlError> {
-    let GuardContext { plan, clearance, assessor, .. } = *context;
+    let GuardContext { plan, caller, assessor, .. } = *context;
     let mut objects = assessor.locator.resources_at(&plan.project, &endpoint.row).await?;
     if objects.is_empty() {
         return Ok(None);
@@ -115,7 +115,7 @@ async fn failure_at(context: &GuardContext<'_>, endpoint: &Endpoint) -> Result<O
             && !assessor.services.registry.is_group(&row.type_name)
     });
     objects.truncate(MAX_PROBED);
-    let seen = assessor.observer.read_at(clearance, &plan.project, &objects, endpoint).await?;
+    let seen = assessor.observer.read_at(caller, &plan.project, &objects, endpoint).await?;
     let all_failed = !seen.is_empty() && seen.iter().all(|seen| matches!(seen, Observation::Failed { .. }));
     // The objects may be of stacks that the caller may not see, so their errors are not quoted.
     Ok(all_failed.then(|| "its objects cannot be read".to_owned()))

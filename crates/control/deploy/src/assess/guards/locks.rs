@@ -15,11 +15,11 @@ pub(super) async fn check(
     let Some(holder) = locks.blocker(context.plan, &context.prepared.rows).await? else { return Ok(()) };
     assessment.facts.is_locked = true;
     // The error that a start would fail with.
-    let held = locks.held(context.clearance, &holder).await;
+    let held = locks.held(context.caller, &holder).await;
     let is_alive = context.assessor.engine.is_alive(&holder);
     assessment.warn_before_start(unfinished_work(&held, is_alive));
     // An interrupted operation of the same project is ended first, and a plan that starts nothing needs no lock.
-    let stays_locked = is_alive || !locks.would_resume(context.clearance, &holder).await?;
+    let stays_locked = is_alive || !locks.would_resume(context.caller, &holder).await?;
     if stays_locked && context.prepared.needs_operation(context.assessor.services.conventions) {
         assessment.refuse(RefusalKind::Foreseen, held);
     }

@@ -17,7 +17,7 @@ pub(super) async fn check(
     if !matches!(context.front_end.command(), PlannedCommand::Apply) {
         return Ok(());
     }
-    let GuardContext { plan, clearance, assessor, .. } = *context;
+    let GuardContext { plan, caller, assessor, .. } = *context;
     let conventions = assessor.services.conventions;
     let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
     let named: Vec<_> =
@@ -32,7 +32,7 @@ pub(super) async fn check(
             let Some(stack) = conventions.stack_label(&*assessor.services.reader, &owner.stack).await? else {
                 continue;
             };
-            if conventions.stack_id(&plan.project, &stack) != owner.stack || !clearance.sees_stack(&stack) {
+            if conventions.stack_id(&plan.project, &stack) != owner.stack || !caller.sees_stack(&stack) {
                 continue;
             }
             let message = format!(

@@ -19,6 +19,7 @@ mod contents;
 mod deleted_history;
 mod displaced;
 mod drift;
+mod dry_run;
 mod effects;
 mod environments;
 mod existing;
@@ -31,7 +32,7 @@ mod lockout;
 mod locks;
 mod managed_elsewhere;
 pub mod modules;
-mod namesakes;
+mod name_conflicts;
 mod new_roots;
 mod one_owner;
 mod outdated;
@@ -42,7 +43,6 @@ mod place;
 mod plugin_reviews;
 mod provider_versions;
 mod refresh;
-mod rehearsed;
 mod replaced_history;
 pub mod restore_losses;
 pub mod reviewed_objects;
@@ -112,7 +112,7 @@ static GUARDS: &[Guard] = &[
     guard!(modules),
     guard!(ignored_values),
     guard!(one_owner),
-    guard!(namesakes),
+    guard!(name_conflicts),
     guard!(contents),
     guard!(replaced_history),
     guard!(deleted_history),
@@ -150,7 +150,7 @@ static GUARDS: &[Guard] = &[
     guard!(reviewed_objects),
     // The guards above explain a failing step better.
     guard!(existing),
-    guard!(rehearsed, Repeat::Always),
+    guard!(dry_run, Repeat::Always),
     // Nobody should be sent for an approval of a plan that a guard above refuses.
     guard!(approval, Repeat::InEmergency),
     guard!(host),

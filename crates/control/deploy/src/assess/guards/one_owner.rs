@@ -39,13 +39,13 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { prepared, clearance, assessor, .. } = *context;
+    let GuardContext { prepared, caller, assessor, .. } = *context;
     let deletions = deletions(&prepared.plan, &prepared.rows);
     if deletions.is_empty() {
         return Ok(());
     }
     let search =
-        assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
+        assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), caller.reach().await?);
     let mut owners = Vec::with_capacity(deletions.len());
     for batch in deletions.chunks(PARALLEL) {
         let searches: Vec<_> = batch
@@ -55,7 +55,7 @@ pub(super) async fn check(
         // A search that fails proves nothing, and the engine repeats it before the delete.
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
-    clearance.hide_owner_names(&mut owners).await?;
+    caller.hide_owner_names(&mut owners).await?;
     assessment.report(&judge(&prepared.plan, &deletions, &owners, &*assessor.services.catalog));
     Ok(())
 }
@@ -152,7 +152,8 @@ impl<'p> Creates<'p> {
         if step.action != (Action::Delete { replacing: true }) {
             return None;
         }
-        let name = ObjectName::of(&*catalog.get(&object.type_name)?, object).filter(|name| name.is_unique)?;
+        let name = ObjectName::from_object(&*catalog.get(&object.type_name)?, object)
+            .filter(|name| name.is_unique)?;
         let plan = self.plan;
         let key = (object.type_name.clone(), name.paths);
         let steps = self.by_name.entry(key).or_insert_with_key(|(type_name, paths)| {

@@ -15,7 +15,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     if matches!(plan.restore, Some(RestoreRole::Restore { .. })) {
         return Ok(());
     }
@@ -28,7 +28,7 @@ pub(super) async fn check(
         if !apply.status.is_final() && context.intent != Intent::Run {
             continue;
         }
-        let subject = if may_know(clearance, &apply) {
+        let subject = if may_know(caller, &apply) {
             format!("The apply `{}`", apply.id)
         } else {
             "Another apply".to_owned()
@@ -41,7 +41,7 @@ pub(super) async fn check(
             assessment.warn_before_start(warning.refined(ErrorCode::UnfinishedOperation).hint(hint));
         } else if prepared.needs_operation(assessor.services.conventions) {
             let error = match assessor.locks.blocker(plan, &prepared.rows).await? {
-                Some(holder) => assessor.locks.held(clearance, &holder).await,
+                Some(holder) => assessor.locks.held(caller, &holder).await,
                 None => ControlError::new(
                     ErrorCode::OperationInProgress,
                     format!(

@@ -56,5 +56,5 @@ fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
 
 fn is_partly_applied(row: &Row) -> bool {
     is_module_call(&row.type_name)
-        && row.current.as_ref().is_some_and(|object| CallView::of(&object.echo).is_partly_applied())
+        && row.current.as_ref().is_some_and(|object| CallView::new(&object.echo).is_partly_applied())
 }

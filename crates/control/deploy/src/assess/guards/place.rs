@@ -37,7 +37,7 @@ pub(super) async fn check(
     if !options.take_over {
         reject(unverified_forgets(&places, plan, &prepared.rows))?;
     }
-    context.clearance.authorise_places(plan, &places.moved()).await?;
+    context.caller.authorise_places(plan, &places.moved()).await?;
     assessment.warn(taken_over(&places));
     assessment.facts.places = places;
     Ok(())

@@ -40,22 +40,22 @@ async fn reviewed_changes(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<Vec<PlanChange>, ControlError> {
-    let GuardContext { prepared, clearance, assessor, .. } = *context;
+    let GuardContext { prepared, caller, assessor, .. } = *context;
     let mut changes = assessor.changes(prepared).await?;
     let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| is_reviewed(context, step)).collect();
     if steps.is_empty() {
         return Ok(changes);
     }
     let request = ReviewPlan {
-        actor: &clearance.actor,
-        trace: clearance.trace.as_deref(),
+        actor: &caller.actor,
+        trace: caller.trace.as_deref(),
         plan: &prepared.plan,
         steps: &steps,
         rows: &prepared.rows,
         observed: &prepared.observed,
         secrets: &prepared.secrets,
     };
-    let slot = assessor.handler_limits.enter(&clearance.owner)?;
+    let slot = assessor.handler_limits.enter(&caller.owner)?;
     let mut reviews = slot.read_batch(assessor.engine.review(request)).await;
     let mut found = Diagnostics::default();
     for change in &mut changes {
@@ -66,7 +66,7 @@ async fn reviewed_changes(
             change.details.warnings.extend(review.warnings);
             for problem in review.rejections {
                 if step.when == Condition::Always {
-                    found.push(rejection(change, &problem).about(Subject::of(step)));
+                    found.push(rejection(change, &problem).about(Subject::from_step(step)));
                 } else {
                     // The step may turn out to be unnecessary.
                     change.details.warnings.push(format!("fails if it is needed: {}", problem.message));

@@ -33,7 +33,7 @@ pub(super) async fn check(
             );
             found.push(
                 Diagnostic::error(ErrorCode::ImmutableProperty, Path::root(), message)
-                    .about(Subject::of(step)),
+                    .about(Subject::from_step(step)),
             );
         }
     }

@@ -2,10 +2,10 @@
 //!
 //! `changed_objects` checks what the steps themselves compare. That leaves out the objects of a destroy, which is
 //! planned without reads, the objects inside a module, and those that have no row yet. The submission reads these and
-//! keeps a mark of each, and the start compares the marks. So what was already true at the submission never outdates a
+//! keeps a fingerprint of each, and the start compares the fingerprints. So what was already true at the submission never outdates a
 //! review.
 //!
-//! A mark says whether an object exists, with a digest of its drift.
+//! A fingerprint says whether an object exists, with a digest of its drift.
 
 use super::changed_objects::{changed_targets, redirected_rows};
 use crate::approval::ReviewRecord;
@@ -13,8 +13,8 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::comparison::ResourceChanges;
 use crate::observe::drift::DriftFound;
+use crate::shared::provisional_rows::provisional_row;
 use crate::shared::request::Intent;
-use crate::shared::stand_ins::stand_in;
 use formwork_core_model::{
     Action, Catalog as _, ErrorCode, Guard, Json, LookupRule, NativeId, Observation, Path, Plan, Row, RowId,
     Step, StepId, TypeRules, digest_of, fingerprint,
@@ -29,7 +29,7 @@ use std::sync::Arc;
 /// The state of an object, as far as a review depends on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Mark {
+enum Fingerprint {
     Absent,
     /// It exists, without drift that counts.
     Present,
@@ -37,14 +37,14 @@ enum Mark {
     Digest(String),
 }
 
-/// The marks of the objects that could be read, by step.
+/// The fingerprints of the objects that could be read, by step.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct ObjectMarks {
+pub struct ObjectFingerprints {
     /// Those of the objects that rows have.
-    owned: BTreeMap<StepId, Mark>,
+    owned: BTreeMap<StepId, Fingerprint>,
     /// Those of the objects that steps create or import.
-    unowned: BTreeMap<StepId, Mark>,
+    unowned: BTreeMap<StepId, Fingerprint>,
     /// The names of those steps, by which another plan of the same changes has them.
     names: BTreeMap<StepId, String>,
     /// At a submission: the changes of these objects. The review stores them with the rest of what it covers.
@@ -52,11 +52,11 @@ pub struct ObjectMarks {
     pub changes: ResourceChanges,
 }
 
-impl ObjectMarks {
-    /// The marks in a form that does not depend on the numbers of the steps.
+impl ObjectFingerprints {
+    /// The fingerprints in a form that does not depend on the numbers of the steps.
     pub fn by_name(&self) -> Json {
-        let marks = |id: &StepId| serde_json::json!([self.owned.get(id), self.unowned.get(id)]);
-        Json::Object(self.names.iter().map(|(id, name)| (name.clone(), marks(id))).collect())
+        let fingerprints = |id: &StepId| serde_json::json!([self.owned.get(id), self.unowned.get(id)]);
+        Json::Object(self.names.iter().map(|(id, name)| (name.clone(), fingerprints(id))).collect())
     }
 }
 
@@ -66,14 +66,14 @@ fn name_of(plan: &Plan, step: &Step) -> String {
     serde_json::json!([stack, step.type_name, step.label, step.target.name, step.action]).to_string()
 }
 
-/// At a submission, records the marks. When the review is applied, rejects it for each object whose mark has changed.
+/// At a submission, records the fingerprints. When the review is applied, rejects it for each object whose fingerprint has changed.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     if context.intent == Intent::Review {
-        assessment.object_marks = marks(context, &context.prepared.observed).await?;
-        assessment.object_marks.changes = ResourceChanges::of(context).await?;
+        assessment.object_fingerprints = fingerprints(context, &context.prepared.observed).await?;
+        assessment.object_fingerprints.changes = ResourceChanges::from_context(context).await?;
         return Ok(());
     }
     let Some(id) = &context.options.review_id else { return Ok(()) };
@@ -81,10 +81,10 @@ pub(super) async fn check(
     let Some(request) = context.assessor.services.reader.object(&ReviewRecord::request_id(id)).await? else {
         return Ok(());
     };
-    let submitted = ObjectMarks::deserialize(&request.doc["object_marks"]).map_err(|_| {
+    let submitted = ObjectFingerprints::deserialize(&request.doc["object_marks"]).map_err(|_| {
         ControlError::new(ErrorCode::PlanOutdated, "Its objects cannot be compared. Submit the plan again.")
     })?;
-    let present = marks(context, &BTreeMap::new()).await?;
+    let present = fingerprints(context, &BTreeMap::new()).await?;
     let ids: BTreeMap<&String, &StepId> = present.names.iter().map(|(id, name)| (name, id)).collect();
     for (before, now) in [(&submitted.owned, &present.owned), (&submitted.unowned, &present.unowned)] {
         for (id, before) in before {
@@ -110,36 +110,36 @@ pub(super) async fn check(
 }
 
 /// The change of a step's object in words, if it outdates the review.
-fn change(step: &Step, before: &Mark, now: &Mark) -> Option<&'static str> {
+fn change(step: &Step, before: &Fingerprint, now: &Fingerprint) -> Option<&'static str> {
     match (before, now) {
         _ if before == now => None,
-        (Mark::Absent, _) if step.action == Action::NoOp => None,
-        (Mark::Absent, _) => Some("was created"),
-        (_, Mark::Absent) if step.deletes_object() => None,
-        (_, Mark::Absent) => Some("was deleted"),
+        (Fingerprint::Absent, _) if step.action == Action::NoOp => None,
+        (Fingerprint::Absent, _) => Some("was created"),
+        (_, Fingerprint::Absent) if step.deletes_object() => None,
+        (_, Fingerprint::Absent) => Some("was deleted"),
         _ => Some("was changed"),
     }
 }
 
-/// Reads the objects that `known` lacks, and marks all.
-async fn marks(
+/// Reads the objects that `known` lacks, and fingerprints all.
+async fn fingerprints(
     context: &GuardContext<'_>,
     known: &BTreeMap<RowId, Observation>,
-) -> Result<ObjectMarks, ControlError> {
+) -> Result<ObjectFingerprints, ControlError> {
     let _phase = progress::enter(Phase::Reading);
-    let owned = owned_marks(context, known).await?;
-    let unowned = unowned_marks(context).await?;
+    let owned = owned_fingerprints(context, known).await?;
+    let unowned = unowned_fingerprints(context).await?;
     let steps = owned.keys().chain(unowned.keys()).filter_map(|id| context.plan.step(*id));
     let names = steps.map(|step| (step.id, name_of(context.plan, step))).collect();
-    Ok(ObjectMarks { owned, unowned, names, changes: ResourceChanges::default() })
+    Ok(ObjectFingerprints { owned, unowned, names, changes: ResourceChanges::default() })
 }
 
-/// The marks of the managed objects that the plan depends on.
-async fn owned_marks(
+/// The fingerprints of the managed objects that the plan depends on.
+async fn owned_fingerprints(
     context: &GuardContext<'_>,
     known: &BTreeMap<RowId, Observation>,
-) -> Result<BTreeMap<StepId, Mark>, ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+) -> Result<BTreeMap<StepId, Fingerprint>, ControlError> {
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     let redirected = redirected_rows(plan, &prepared.rows);
     let steps = watched_steps(plan, &redirected);
     let is_read = |row: &&Row| {
@@ -161,29 +161,29 @@ async fn owned_marks(
         }
     }
     let observer = &assessor.observer;
-    observed.extend(observer.observe(clearance, &plan.project, &unread, &prepared.rows).await?);
+    observed.extend(observer.observe(caller, &plan.project, &unread, &prepared.rows).await?);
     // An object that is only referred to must exist, and may drift.
     let changed: Vec<Row> = rows.into_iter().filter(|row| steps[&row.id].action != Action::NoOp).collect();
     // Drift leaves out the values that a provider changes by itself, and those that the declaration ignores.
     let drift = observer
-        .drift_of_rows(clearance, &plan.project, &changed, &prepared.rows, &observed, Share::Whole)
+        .drift_of_rows(caller, &plan.project, &changed, &prepared.rows, &observed, Share::Whole)
         .await?;
-    let mut marks = BTreeMap::new();
+    let mut fingerprints = BTreeMap::new();
     for (row, seen) in &observed {
         let Some(step) = steps.get(row) else { continue };
-        let mark = match (seen, drift.get(row).map(|drift| &drift.found)) {
+        let fingerprint = match (seen, drift.get(row).map(|drift| &drift.found)) {
             (Observation::Failed { .. }, _) | (_, Some(DriftFound::Unreadable(_))) => continue,
-            (Observation::Gone { .. }, _) | (_, Some(DriftFound::Gone)) => Mark::Absent,
+            (Observation::Gone { .. }, _) | (_, Some(DriftFound::Gone)) => Fingerprint::Absent,
             (_, Some(DriftFound::Changed(changes))) => {
                 let values = changes.iter().map(|change| serde_json::json!([change.path, change.is]));
                 let digest = digest_of(&assessor.services.key, &values.collect::<Json>());
-                Mark::Digest(serde_json::json!(digest).to_string())
+                Fingerprint::Digest(serde_json::json!(digest).to_string())
             }
-            (_, None) => Mark::Present,
+            (_, None) => Fingerprint::Present,
         };
-        marks.insert(step.id, mark);
+        fingerprints.insert(step.id, fingerprint);
     }
-    Ok(marks)
+    Ok(fingerprints)
 }
 
 /// The first step of each row whose object the plan depends on, beyond what the step's guard compares.
@@ -210,9 +210,11 @@ fn watched_steps<'a>(plan: &'a Plan, redirected: &BTreeSet<&RowId>) -> BTreeMap<
     steps
 }
 
-/// The marks of the objects that the plan creates or imports.
-async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Mark>, ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+/// The fingerprints of the objects that the plan creates or imports.
+async fn unowned_fingerprints(
+    context: &GuardContext<'_>,
+) -> Result<BTreeMap<StepId, Fingerprint>, ControlError> {
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     let changed_targets = changed_targets(plan);
     let mut steps: BTreeMap<RowId, &Step> = BTreeMap::new();
     let mut rows = Vec::new();
@@ -224,8 +226,14 @@ async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Ma
         }
         // Only rows can be read, so make a temporary one for the object.
         let id = RowId::from(format!("reviewed/{}", step.id.0));
-        let mut row =
-            stand_in(id.clone(), &step.stack, &step.type_name, &step.label, &step.target.name, native_id);
+        let mut row = provisional_row(
+            id.clone(),
+            &step.stack,
+            &step.type_name,
+            &step.label,
+            &step.target.name,
+            native_id,
+        );
         // An object that is shared with other writers reports the fields that its prior properties have.
         if let (Action::Adopt { .. }, Some(object), Some(seen)) =
             (&step.action, &mut row.current, &step.before)
@@ -238,24 +246,24 @@ async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Ma
     let fresh = Arc::default();
     let observed = assessor
         .observer
-        .observe_into(clearance, &plan.project, rows, &prepared.rows, Share::Whole, &fresh)
+        .observe_into(caller, &plan.project, rows, &prepared.rows, Share::Whole, &fresh)
         .await?;
-    let mut marks = BTreeMap::new();
+    let mut fingerprints = BTreeMap::new();
     for (row, seen) in &observed {
         let Some(step) = steps.get(row) else { continue };
-        let mark = match seen {
+        let fingerprint = match seen {
             Observation::Failed { .. } => continue,
-            Observation::Gone { .. } => Mark::Absent,
+            Observation::Gone { .. } => Fingerprint::Absent,
             Observation::Present { properties, .. } if matches!(step.action, Action::Adopt { .. }) => {
-                Mark::Digest(fingerprint(properties))
+                Fingerprint::Digest(fingerprint(properties))
             }
             // An earlier step may delete the object that has the name at the submission.
             Observation::Present { .. } if context.intent == Intent::Review => continue,
-            Observation::Present { .. } => Mark::Present,
+            Observation::Present { .. } => Fingerprint::Present,
         };
-        marks.insert(step.id, mark);
+        fingerprints.insert(step.id, fingerprint);
     }
-    Ok(marks)
+    Ok(fingerprints)
 }
 
 /// The id of the object that a step imports or would create, if that can be read by its id alone.

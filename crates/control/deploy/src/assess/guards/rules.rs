@@ -16,10 +16,10 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, options, intent, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, options, intent, assessor, .. } = *context;
     // Neither a plan file nor a review keeps an emergency.
     let is_urgent = matches!(intent, Intent::Preview | Intent::Run)
-        && is_emergency(assessor, clearance, plan, options).await?;
+        && is_emergency(assessor, caller, plan, options).await?;
     let results = assessor.rules.judge(prepared, options, is_urgent).await?;
     record(results, assessment);
     Ok(())

@@ -14,7 +14,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, options, assessor, .. } = *context;
     let is_review = options.review_id.is_some();
     // A reviewed destroy is planned again, but runs no root before its operation.
     let is_checked = |step: &&Step| {
@@ -38,14 +38,14 @@ pub(super) async fn check(
             );
             assessment.refuse(RefusalKind::Blocked, ControlError::validation(message).about(step));
         }
-        let root = DeclaredRoot::of_step(step, &prepared.secrets, &prepared.handover);
+        let root = DeclaredRoot::of_step(step, &prepared.secrets, &prepared.attachments);
         roots.extend(step.row.existing().zip(root).filter(|_| step.action.has_effect()));
     }
     if roots.is_empty() {
         return Ok(());
     }
     // The sender of a review's code is its submitter, who was checked then.
-    let sender = options.review_id.is_none().then_some(&**clearance);
+    let sender = options.review_id.is_none().then_some(&**caller);
     assessor.sent_code.check(sender, &plan.project, &CodeUse::in_plan(plan)).await?;
     for (row, root) in roots {
         requester.declare_root(row, root);
@@ -60,10 +60,10 @@ fn lacking<'s>(step: &'s Step, rows: &'s [Row], requester: &Requester) -> Option
     }
     let given = requester.ephemeral_values(step.target.name.as_str());
     if let Some(after) = &step.after {
-        return first_not_given(&CallView::of(after), given);
+        return first_not_given(&CallView::new(after), given);
     }
     let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
-    first_not_given(&CallView::of(&row.current.as_ref()?.sent), given)
+    first_not_given(&CallView::new(&row.current.as_ref()?.sent), given)
 }
 
 fn first_not_given<'s, L: Clone>(

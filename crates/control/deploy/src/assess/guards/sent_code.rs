@@ -12,13 +12,13 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, clearance, assessor, intent, .. } = *context;
+    let GuardContext { plan, caller, assessor, intent, .. } = *context;
     let sent_code = &assessor.sent_code;
     let uses = CodeUse::in_plan(plan);
     // A restore returns to the code that the stack had just before.
     let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
     // The sender of a review's code is its submitter, who was checked then.
-    let sender = if is_restore || assessment.facts.review.is_some() { None } else { Some(&**clearance) };
+    let sender = if is_restore || assessment.facts.review.is_some() { None } else { Some(&**caller) };
     sent_code.check(sender, &plan.project, &uses).await?;
     if sent_code.access.is_none()
         || intent == Intent::Preview

@@ -11,7 +11,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = context;
+    let GuardContext { plan, prepared, caller, assessor, .. } = context;
     if prepared.is_unattended {
         return Ok(());
     }
@@ -40,9 +40,9 @@ pub(super) async fn check(
         }
         entry.user = entry.user.take().filter(|user| {
             if conventions.shares_targets(&user.id) {
-                clearance.sees_stack(&user.name)
+                caller.sees_stack(&user.name)
             } else {
-                clearance.sees_formation(&user.id)
+                caller.sees_formation(&user.id)
             }
         });
     }

@@ -59,9 +59,9 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let PlanPermissions { denied, subjects, counts, .. } = plan_permissions(context).await?;
-    if !denied.is_empty() && context.clearance.is_for_change() {
+    if !denied.is_empty() && context.caller.is_for_change() {
         let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
-        context.clearance.audit_denial(meta.clone()).await?;
+        context.caller.audit_denial(meta.clone()).await?;
         let mut error = ControlError::new(ErrorCode::Forbidden, denial_message(&denied));
         error.subjects = subjects;
         return Err(error.with_meta(meta));
@@ -73,7 +73,7 @@ pub(super) async fn check(
 
 /// The actions that a plan requires, and those that the caller lacks.
 async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissions<'a>, ControlError> {
-    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, options, assessor, .. } = *context;
     // Types of handlers and plugins are excluded, because they can return any id for a new object.
     let makes = |step: &&Step| {
         matches!(step.action, Action::Create | Action::Replace)
@@ -82,7 +82,7 @@ async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissi
     let steps = &plan.steps;
     let mut check = PermissionCheck {
         assessor,
-        principal: clearance,
+        principal: caller,
         project: &plan.project,
         rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
         made: steps.iter().filter(makes).map(|step| step.label.as_str()).collect(),
@@ -101,7 +101,7 @@ async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissi
         check.check_adoption(adopted, &mut required)?;
     }
     check.check_cascades(steps, &mut required).await?;
-    required.denied.extend(clearance.missing_to_run());
+    required.denied.extend(caller.missing_to_run());
     Ok(required)
 }
 
@@ -112,7 +112,7 @@ impl<'a> PlanPermissions<'a> {
         if allowed {
             return;
         }
-        self.subjects.push(Subject::of(step));
+        self.subjects.push(Subject::from_step(step));
         if self.reported.insert((&step.label, type_name.clone(), action.to_owned())) {
             self.denied.push(DeniedAction {
                 logical_id: step.label.to_string(),
@@ -316,7 +316,7 @@ impl<'a> PermissionCheck<'a> {
         let catalog = &self.assessor.services.catalog;
         let found = self.access.entry(type_name).or_insert_with(|| {
             catalog.get(type_name)?.capabilities().iam.as_ref()?;
-            Access::of(catalog, type_name).ok().map(Arc::new)
+            Access::from_type(catalog, type_name).ok().map(Arc::new)
         });
         found.clone()
     }

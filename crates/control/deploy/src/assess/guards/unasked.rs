@@ -50,9 +50,9 @@ fn cause(unapplied: &Unapplied, labels: &BTreeSet<Label>) -> String {
                 "you may not have {resources} read at the target `{target}` with inputs that were never applied"
             )
         }
-        Unapplied::Secret(lender) => {
+        Unapplied::Secret(secret_source) => {
             format!(
-                "you may not have {resources} planned, since a secret of `{lender}` could leave its stack"
+                "you may not have {resources} planned, since a secret of `{secret_source}` could leave its stack"
             )
         }
         Unapplied::Failed(reason) => format!("the provider of {resources} has failed: {reason}"),

@@ -18,8 +18,8 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
-    let modules = ModuleDecisions::of(prepared, &context.options.decisions)?;
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
+    let modules = ModuleDecisions::from_decisions(prepared, &context.options.decisions)?;
     let decided = decided_steps(plan, &prepared.rows, &modules.others)?;
     // The open calls of a locked stack are those that its operation has yet to finish.
     if !assessment.facts.is_locked {
@@ -31,9 +31,9 @@ pub(super) async fn check(
         // The engine reads the adopted objects when it begins, so a run would read them twice.
         if context.intent != Intent::Run
             && let Err(error) =
-                assessor.engine.check_decisions(plan, &prepared.rows, &clearance.actor, decided.clone()).await
+                assessor.engine.check_decisions(plan, &prepared.rows, &caller.actor, decided.clone()).await
         {
-            assessment.refuse(RefusalKind::Foreseen, assessor.locks.not_begun(clearance, error, plan).await);
+            assessment.refuse(RefusalKind::Foreseen, assessor.locks.not_begun(caller, error, plan).await);
         }
     }
     for refusal in modules.refusals {

@@ -20,9 +20,9 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let GuardContext { plan, clearance, assessor, .. } = *context;
+    let GuardContext { plan, caller, assessor, .. } = *context;
     // A run finds out at its first call.
-    if context.intent == Intent::Run || context.options.refresh == Refresh::None || !clearance.may_connect() {
+    if context.intent == Intent::Run || context.options.refresh == Refresh::None || !caller.may_connect() {
         return Ok(());
     }
     let mut first_creates: BTreeMap<&str, &Step> = BTreeMap::new();
@@ -33,7 +33,7 @@ pub(super) async fn check(
     for (name, step) in first_creates {
         if !matches!(assessment.facts.places.found.get(name), Some(PlaceFinding::Unverified(_)))
             && let Some(endpoint) = unused_target(context, name)
-            && assessor.host.may_reach(clearance, &endpoint.row)
+            && assessor.host.may_reach(caller, &endpoint.row)
         {
             probes.push(async move {
                 let failure = assessor.locator.scope(&plan.project, &endpoint).await.err()?;
@@ -69,7 +69,7 @@ fn waits_for_object(plan: &Plan, step: &Step) -> bool {
 
 /// A target as the plan will call it, unless the plan has an object there or its configuration is not known yet.
 fn unused_target(context: &GuardContext<'_>, name: &str) -> Option<Endpoint> {
-    let GuardContext { plan, prepared, clearance, .. } = *context;
+    let GuardContext { plan, prepared, caller, .. } = *context;
     let mut objects = prepared.rows.iter().filter_map(|row| row.current.as_ref());
     if objects.any(|object| object.target.name.as_str() == name) {
         return None;
@@ -79,7 +79,7 @@ fn unused_target(context: &GuardContext<'_>, name: &str) -> Option<Endpoint> {
         return if waits_for_object(plan, step) { None } else { declared_target(step, &prepared.secrets) };
     }
     let stored = prepared.rows.iter().find(|row| is_target_named(row, name))?;
-    clearance.may_probe(stored).then(|| stored.clone().into())
+    caller.may_probe(stored).then(|| stored.clone().into())
 }
 
 fn warning(step: &Step, reason: &str) -> Diagnostic {

@@ -106,8 +106,8 @@ fn is_zero(value: &Json) -> bool {
 
 /// Whether a step is that of a patch which the row does not record.
 fn is_new_patch(step: &Step, row: &Row) -> bool {
-    let mark = PatchMark::of(&step.metadata);
-    mark.is_some() && mark != PatchMark::of(row.declared_metadata())
+    let mark = PatchMark::from_metadata(&step.metadata);
+    mark.is_some() && mark != PatchMark::from_metadata(row.declared_metadata())
 }
 
 /// Whether a step creates, updates or replaces the object of this row.

@@ -29,7 +29,7 @@ pub struct MissingPatch<'a> {
 pub fn missing_patches<'a>(plan: &'a Plan, rows: &'a [Row]) -> BTreeMap<&'a RowId, MissingPatch<'a>> {
     let marked: BTreeMap<&RowId, (&Row, PatchMark)> = rows
         .iter()
-        .filter_map(|row| Some((&row.id, (row, PatchMark::of(row.declared_metadata())?))))
+        .filter_map(|row| Some((&row.id, (row, PatchMark::from_metadata(row.declared_metadata())?))))
         .collect();
     let mut found: BTreeMap<&RowId, MissingPatch<'a>> = BTreeMap::new();
     for step in &plan.steps {
@@ -37,7 +37,9 @@ pub fn missing_patches<'a>(plan: &'a Plan, rows: &'a [Row]) -> BTreeMap<&'a RowI
         let mut missing = MissingPatch { row, step, mark, edits: Vec::new(), undone: Vec::new() };
         match &row.current {
             Some(object) if missing.is_deleted() => missing.undone = missing.mark.properties(&object.sent),
-            Some(object) if PatchMark::of(&step.metadata).is_none() => missing.compare(plan, object),
+            Some(object) if PatchMark::from_metadata(&step.metadata).is_none() => {
+                missing.compare(plan, object)
+            }
             None if row.intent.is_none() => continue,
             _ => {}
         }
@@ -68,7 +70,7 @@ pub(crate) fn kept_in(prepared: &PreparedPlan) -> Vec<MissingPatch<'_>> {
 }
 
 fn kept_by<'a>(step: &'a Step, rows: &'a [Row]) -> Option<MissingPatch<'a>> {
-    let mark = PatchMark::of(&step.metadata)?;
+    let mark = PatchMark::from_metadata(&step.metadata)?;
     let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
     let sent = &row.current.as_ref()?.sent;
     let edit = |property: PatchedProperty| {
@@ -98,7 +100,7 @@ impl MissingPatch<'_> {
     /// Adds the patched properties that the step's declaration lacks.
     fn compare(&mut self, plan: &Plan, object: &Object) {
         let Some(declared) = &self.step.after else { return };
-        let ignored = IgnoredChanges::of(&self.step.metadata);
+        let ignored = IgnoredChanges::from_metadata(&self.step.metadata);
         let managed = ignored.map(|ignored| ignored.removed_from(&object.sent));
         for (property, mut edit) in self.mark.missing_from(declared, &object.sent) {
             if let Some(managed) = &managed {

@@ -1,16 +1,16 @@
 //! Runs the plan rules, which are checks written in Pkl that can reject or warn of a plan's changes. An admin stores
 //! some on the server, and a request brings others from its project.
 
-mod circumstances;
 mod known_types;
 mod names;
 mod properties;
+mod rule_context;
 mod sides;
 mod stored;
 mod subjects;
 mod verdict;
 
-pub use circumstances::Circumstances;
+pub use rule_context::RuleContext;
 pub(crate) use stored::check_rule;
 pub use stored::{MAX_RULES, StoredRule, StoredRules};
 
@@ -108,12 +108,12 @@ impl RuleRunner {
         let mut subjects =
             subjects::subjects(self.services.conventions, &known, &prepared.plan, Some(prepared));
         let renames = self.services.conventions.renamed_stacks(&prepared.plan);
-        let mut circumstances = self.circumstances_for(&prepared.plan.project, &subjects, &renames).await?;
+        let mut rule_context = self.rule_context_for(&prepared.plan.project, &subjects, &renames).await?;
         let planned_for = || prepared.notes.planned_from.as_ref()?.environment.clone();
-        circumstances.selected_environment =
+        rule_context.selected_environment =
             options.environment.as_ref().map(ToString::to_string).or_else(planned_for);
-        circumstances.is_emergency = is_emergency;
-        circumstances.add_to(&mut subjects, &renames);
+        rule_context.is_emergency = is_emergency;
+        rule_context.add_to(&mut subjects, &renames);
         let inputs = RuleInputs { subjects: &subjects, notes: &prepared.notes, known: &known };
         let mut all_found = Diagnostics::default();
         let mut rule_count = 0;
@@ -199,11 +199,11 @@ impl RuleRunner {
         rule: &dyn LoadedRule,
         known: &KnownTypes<'_>,
         plan: &Plan,
-        circumstances: &Circumstances,
+        rule_context: &RuleContext,
     ) -> (usize, Vec<Diagnostic>) {
         let run = || {
             let mut subjects = subjects::subjects(self.services.conventions, known, plan, None);
-            circumstances.add_to(&mut subjects, &self.services.conventions.renamed_stacks(plan));
+            rule_context.add_to(&mut subjects, &self.services.conventions.renamed_stacks(plan));
             let verdict =
                 RuleInputs { subjects: &subjects, notes: &Notes::default(), known }.verdict(name, rule);
             // A test has the warnings of names once, and not for each plan.

@@ -10,12 +10,12 @@
 //! be mistaken for a fresh read.
 
 mod needs;
+pub mod needs_refresh;
 pub mod read_log;
-pub mod stranded;
 
 pub(crate) use needs::NextStep;
 
-use crate::consult::{Consultant, Consultation};
+use crate::consult::{ProviderPlanCache, ProviderPlanner};
 use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::observe::drift::known_drift::KnownDrift;
@@ -26,9 +26,9 @@ use formwork_core_model::{
 };
 use formwork_engine::Requester;
 use formwork_services::error::ControlError;
+use needs_refresh::RowsToRefresh;
 use read_log::{PlanningBasis, ReadLog};
 use std::collections::{BTreeMap, BTreeSet};
-use stranded::StrandedRows;
 
 /// The reads that one planning has put off.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ pub struct DeferredReads {
     postponed: Option<BTreeSet<RowId>>,
 }
 
-impl Consultation {
+impl ProviderPlanCache {
     /// Reads root modules with their declared code, after their questions.
     pub fn postpone_roots(&mut self) {
         Requester::current().begin_planning();
@@ -55,7 +55,7 @@ impl Consultation {
     /// Postpones the read of a row, if it is a root's. Returns whether it has.
     pub fn postpone(&mut self, row: &Row) -> bool {
         let is_root = |object: &&Object| {
-            group::is_module_call(&object.type_name) && group::CallView::of(&object.sent).is_root()
+            group::is_module_call(&object.type_name) && group::CallView::new(&object.sent).is_root()
         };
         let (Some(postponed), Some(object)) =
             (&mut self.deferred.postponed, row.current.as_ref().filter(is_root))
@@ -103,7 +103,7 @@ impl Consultation {
     }
 }
 
-impl Consultant {
+impl ProviderPlanner {
     /// Returns the `candidates` that are read before planning, and defers the others. `rows` are all that are loaded.
     ///
     /// # Errors
@@ -113,10 +113,10 @@ impl Consultant {
         candidates: Vec<&Row>,
         rows: &[Row],
         places: &Places,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
     ) -> Result<Vec<Row>, ControlError> {
-        let mut to_read = self.defer_by_mode(candidates, rows, places, consultation).await?;
-        to_read.retain(|row| !consultation.postpone(row));
+        let mut to_read = self.defer_by_mode(candidates, rows, places, provider_plan_cache).await?;
+        to_read.retain(|row| !provider_plan_cache.postpone(row));
         Ok(to_read)
     }
 
@@ -126,9 +126,9 @@ impl Consultant {
         candidates: Vec<&Row>,
         rows: &[Row],
         places: &Places,
-        consultation: &mut Consultation,
+        provider_plan_cache: &mut ProviderPlanCache,
     ) -> Result<Vec<Row>, ControlError> {
-        let Consultation { deferred, opinions, .. } = consultation;
+        let ProviderPlanCache { deferred, opinions, .. } = provider_plan_cache;
         if deferred.mode == Refresh::All {
             return Ok(candidates.into_iter().cloned().collect());
         }
@@ -139,7 +139,7 @@ impl Consultant {
         let mut bases = BTreeMap::new();
         let mut known_drift = BTreeMap::new();
         let mut to_read = Vec::new();
-        let mut stranded = BTreeSet::new();
+        let mut needs_refresh = BTreeSet::new();
         for row in candidates {
             let Some(object) = &row.current else { continue };
             // No provider is called for these, so they do not count as skipped.
@@ -148,10 +148,12 @@ impl Consultant {
                 continue;
             }
             if !deferred.logs.contains_key(&row.stack) {
-                deferred
-                    .logs
-                    .insert(row.stack.clone(), ReadLog::of(&*self.services.reader, &row.stack).await?.0);
-                stranded.extend(StrandedRows::of(&*self.services.reader, &row.stack).await?.0.rows);
+                deferred.logs.insert(
+                    row.stack.clone(),
+                    ReadLog::for_stack(&*self.services.reader, &row.stack).await?.0,
+                );
+                needs_refresh
+                    .extend(RowsToRefresh::for_stack(&*self.services.reader, &row.stack).await?.0.rows);
             }
             if deferred.forces_all && !known_drift.contains_key(&row.stack) {
                 known_drift.insert(&row.stack, KnownDrift::load(&*self.services.reader, &row.stack).await?);
@@ -163,12 +165,12 @@ impl Consultant {
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
                 let config = read_log::stored_config(target_of(&targets, &row.stack, target));
-                PlanningBasis::of(&self.services.catalog, &object.type_name, target, &config)
+                PlanningBasis::from_target(&self.services.catalog, &object.type_name, target, &config)
             });
             let is_trusted = self.is_settled(row)
                 && deferred.logs[&row.stack].is_up_to_date(&row.id, basis.as_ref())
                 && !displaced.contains(&row.id)
-                && !stranded.contains(&row.id)
+                && !needs_refresh.contains(&row.id)
                 && !is_overwritten
                 && !places.is_unconfirmed(target)
                 && !deferred.forced.contains(&(row.stack.clone(), row.label.clone()));
@@ -206,8 +208,9 @@ impl Consultant {
         for target in targets {
             if is_target_stack(&target.stack) {
                 // The safety check reports a damaged record.
-                let record =
-                    Displacements::of(&*self.services.reader, &target.id, true).await?.unwrap_or_default();
+                let record = Displacements::for_target(&*self.services.reader, &target.id, true)
+                    .await?
+                    .unwrap_or_default();
                 displaced.extend(record.entries.into_iter().flat_map(|entry| entry.rows));
             }
         }

@@ -4,7 +4,7 @@
 //! A question is one that the planner has for a provider.
 
 use crate::authorise::each_ref;
-use crate::consult::Consultation;
+use crate::consult::ProviderPlanCache;
 use crate::shared::request::Refresh;
 use crate::shared::steps::is_pending_target;
 use formwork_core_model::{
@@ -22,7 +22,7 @@ pub(crate) enum NextStep {
     Read(BTreeSet<RowId>),
 }
 
-impl Consultation {
+impl ProviderPlanCache {
     /// Decides what follows a round, and removes the questions that must wait.
     ///
     /// No provider is asked about an object that is yet to be read: the answer would be kept for the later rounds.

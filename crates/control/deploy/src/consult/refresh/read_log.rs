@@ -46,7 +46,7 @@ pub(crate) struct PlanningBasis {
 
 impl PlanningBasis {
     /// `None` for a type whose provider does not plan.
-    pub(crate) fn of(
+    pub(crate) fn from_target(
         catalog: &TypeCatalog,
         type_name: &TypeName,
         target: &str,
@@ -91,7 +91,7 @@ pub fn deletion(stack: &StackId) -> ObjectWrite {
 /// # Errors
 /// The store fails.
 pub async fn may_be_unread(reader: &dyn Reader, data_source: &Row) -> Result<bool, ControlError> {
-    let (log, _) = ReadLog::of(reader, &data_source.stack).await?;
+    let (log, _) = ReadLog::for_stack(reader, &data_source.stack).await?;
     Ok(log.unfinished.values().any(|rows| rows.contains(&data_source.id)))
 }
 
@@ -102,7 +102,7 @@ async fn has_succeeded(reader: &dyn Reader, operation: &OperationId) -> bool {
 
 impl ReadLog {
     /// A stack's record, without the operations that have succeeded. A damaged one counts as empty.
-    pub(crate) async fn of(
+    pub(crate) async fn for_stack(
         reader: &dyn Reader,
         stack: &StackId,
     ) -> Result<(Self, Option<Original>), ControlError> {

@@ -27,7 +27,7 @@ pub(crate) fn earlier(step: &Step) -> Option<Stored> {
 }
 
 /// Each argument of this read or of the last one, with its values in both.
-pub(super) fn of(step: &Step) -> Vec<PropertyChange> {
+pub(super) fn changes(step: &Step) -> Vec<PropertyChange> {
     let mut arguments: IndexMap<_, PropertyChange> = IndexMap::new();
     for (name, value) in step.after.as_ref().and_then(Tree::members).unwrap_or_default() {
         arguments.entry(name).or_default().after = Some(value);

@@ -39,7 +39,7 @@ pub enum ShownAction {
 
 impl ShownAction {
     /// The action of the change that begins with `step`. The details must be complete.
-    pub(crate) fn of(plan: &Plan, step: &Step, details: &ChangeDetails) -> Self {
+    pub(crate) fn from_step(plan: &Plan, step: &Step, details: &ChangeDetails) -> Self {
         match step.action {
             _ if step.recreates_lost() => Self::Replace,
             Action::Create => Self::Create,

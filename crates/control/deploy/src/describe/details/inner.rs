@@ -30,7 +30,7 @@ pub struct InnerChange {
 
 impl InnerChange {
     /// Converts the planned change of one object, grouping its changed paths by top-level attribute.
-    fn of(object: &ObjectChange<'_>) -> Self {
+    fn from_object(object: &ObjectChange<'_>) -> Self {
         let mut properties: Vec<PropertyChange> = Vec::new();
         for change in &object.attributes {
             let [Segment::Key(name), within @ ..] = change.path else { continue };
@@ -86,7 +86,7 @@ fn add_earlier_arguments(object: &ObjectChange<'_>, properties: &mut Vec<Propert
 pub(super) fn warning(plan: &Plan, step: &Step) -> Option<String> {
     let text =
         "its objects are planned during the apply, because its target's configuration is not known yet";
-    GroupChanges::of(plan, step)?.is_unplanned.then(|| text.to_owned())
+    GroupChanges::from_step(plan, step)?.is_unplanned.then(|| text.to_owned())
 }
 
 /// The changes that a step makes inside a group; none for any other step.
@@ -101,7 +101,7 @@ pub(super) fn changes(
     plan.object_changes(step, existing)
         .iter()
         .filter(|object| object.is_inner())
-        .map(InnerChange::of)
+        .map(InnerChange::from_object)
         .collect()
 }
 

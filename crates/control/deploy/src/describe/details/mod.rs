@@ -72,7 +72,7 @@ pub struct ChangeDetails {
 
 impl ChangeDetails {
     /// Builds the details of a step. `label_of` returns the label of a row that the step refers to.
-    pub(crate) fn of(
+    pub(crate) fn from_step(
         conventions: &dyn StackConventions,
         plan: &Plan,
         step: &Step,

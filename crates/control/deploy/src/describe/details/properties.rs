@@ -68,7 +68,7 @@ pub(super) fn changes(
             };
             Some(by_property(plan, step, object, &patch(plan, step, object, observed)))
         }
-        Action::Read => Some(super::arguments::of(step)),
+        Action::Read => Some(super::arguments::changes(step)),
         Action::Rename { .. } | Action::Edit { .. } | Action::Adopt { .. } => Some(Vec::new()),
         _ => None,
     }

@@ -25,7 +25,7 @@ const VARIABLES: [&str; 8] = [
 /// Whether an update changes nothing but a call's code, or a root's variables.
 pub(super) fn is_only_change(step: &Step, details: &ChangeDetails) -> bool {
     let Patch::Final(patch) = &step.patch else { return false };
-    let is_root = step.after.as_ref().is_some_and(|declared| CallView::of(declared).is_root());
+    let is_root = step.after.as_ref().is_some_and(|declared| CallView::new(declared).is_root());
     let is_code = |change: &PatchOp| match change.path.segments().first() {
         Some(Segment::Key(name)) => &**name == CHECKSUM || is_root && VARIABLES.contains(&&**name),
         _ => false,

@@ -48,7 +48,7 @@ pub fn computed_changes(
         Some(DriftFound::Gone | DriftFound::Unreadable(_)) => return None,
         None => &[],
     };
-    let ignored = IgnoredChanges::of(row.declared_metadata());
+    let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let seen = without_ignored_changes(services, ignored.as_ref(), row, seen);
     let Observation::Present { properties, .. } = &*seen else { return None };
     let mut paths = changed_attributes(object, properties);

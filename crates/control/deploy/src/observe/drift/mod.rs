@@ -156,7 +156,7 @@ pub fn without_shared_values<'r>(
 
 /// The changes that a step ignores, by itself or through its provider.
 fn ignored_by(services: &Services, step: &Step) -> Option<IgnoredChanges> {
-    IgnoredChanges::of(&step.metadata).or_else(|| {
+    IgnoredChanges::from_metadata(&step.metadata).or_else(|| {
         let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
         let rules = services.catalog.get(&step.type_name)?;
         let ignored = IgnoredChanges::of_provider(&paths.masked())?;
@@ -330,7 +330,7 @@ pub(crate) fn changed_since_applied(
         return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
     }
     contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
-    let ignored = IgnoredChanges::of(row.declared_metadata());
+    let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
     let live = quiet.as_ref().unwrap_or(live);
     let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));

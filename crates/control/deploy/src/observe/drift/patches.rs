@@ -73,7 +73,7 @@ pub(super) fn add_values(mark: &PatchMark, patched: Vec<PatchedProperty>, drift:
 
 /// A row's mark and its patched properties; `None` if no patch remains.
 pub fn patches_of(row: &Row) -> Option<(PatchMark, Vec<PatchedProperty>)> {
-    let mark = PatchMark::of(row.declared_metadata())?;
+    let mark = PatchMark::from_metadata(row.declared_metadata())?;
     let patched = mark.properties(&row.current.as_ref()?.sent);
     (mark.is_created || !patched.is_empty()).then_some((mark, patched))
 }

@@ -38,12 +38,15 @@ pub(crate) fn has_declared_checksum(
     secrets: &SecretSlots,
     key: &InstanceKey,
 ) -> bool {
-    let Some(Stored::Leaf(StoredLeaf::Digest(stand_in))) = live.at(&Path::of([OMITTED_SECRETS]).join(path))
+    let Some(Stored::Leaf(StoredLeaf::Digest(secret_digest))) =
+        live.at(&Path::of([OMITTED_SECRETS]).join(path))
     else {
         return false;
     };
     let matches = |value: &Json| {
-        value.as_str().is_some_and(|text| digest_of(key, &sha256_hex(text.as_bytes()).into()) == stand_in)
+        value
+            .as_str()
+            .is_some_and(|text| digest_of(key, &sha256_hex(text.as_bytes()).into()) == secret_digest)
     };
     if let Some(Inputs::Leaf(InputLeaf::Secret { slot, .. })) =
         step.inputs.as_ref().and_then(|inputs| inputs.at(path))

@@ -37,13 +37,13 @@ pub(crate) fn undeclared_drift<T>(
     if is_group && row.intent.is_some() {
         return None;
     }
-    let ignored = IgnoredChanges::of(row.declared_metadata());
+    let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), properties, &object.echo));
     let properties = quiet.as_ref().unwrap_or(properties);
     let changes = if is_group {
         UndeclaredChanges::of_group(object, properties)?
     } else {
-        UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?
+        UndeclaredChanges::new(rules.schema(), rules.capabilities(), object, properties)?
     };
     Some(inspect(&changes))
 }

@@ -10,7 +10,7 @@ mod search;
 pub(crate) mod texts;
 
 use self::texts::{has_ignored_text, managed_texts, new_texts};
-use crate::authorise::Clearance;
+use crate::authorise::AuthorisedCaller;
 use crate::observe::Observer;
 use crate::observe::drift::{DriftFound, ResourceDrift, changed_since_applied};
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
@@ -55,7 +55,7 @@ pub enum SecretSources<'a> {
     /// For a request that has made these reads, and is to call no provider again.
     StateAndReads(&'a Reads),
     /// Only for a request that is cleared to read the objects.
-    StateAndProviders(&'a Clearance, &'a Reads),
+    StateAndProviders(&'a AuthorisedCaller, &'a Reads),
 }
 
 impl<'a> SecretSources<'a> {
@@ -104,7 +104,7 @@ impl Observer {
     /// The store fails; `RATE_LIMITED`.
     pub fn conceal_synced<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        caller: &'a AuthorisedCaller,
         project: &'a ProjectId,
         rows: &'a [Row],
         reads: &'a mut Reads,
@@ -113,13 +113,13 @@ impl Observer {
         Box::pin(async move {
             let Some(first) = rows.first() else { return Ok(()) };
             let sources = if drift.values().any(ResourceDrift::may_have_secret) {
-                SecretSources::StateAndProviders(clearance, reads)
+                SecretSources::StateAndProviders(caller, reads)
             } else if rows.iter().any(|row| has_new_text(row, reads)) {
                 SecretSources::StateAndReads(reads)
             } else {
                 return Ok(());
             };
-            let mut secrets = self.load_secrets(clearance, project, &first.stack, sources).await?;
+            let mut secrets = self.load_secrets(caller, project, &first.stack, sources).await?;
             secrets.suspect_only(drift);
             for row in rows {
                 if let Some(found) = drift.get_mut(&row.id) {
@@ -169,15 +169,15 @@ impl Observer {
         let mut rows = self.services.reader.rows(stack).await?;
         rows.extend(self.services.reader.rows(&target_stack(project)).await?);
         let selected = BTreeSet::from([stack.clone()]);
-        let SecretSources::StateAndProviders(clearance, reads) = sources else {
+        let SecretSources::StateAndProviders(caller, reads) = sources else {
             return Ok(self.stack_secrets(principal, project, &rows, &selected, sources).await);
         };
         let unread = unread_with_secrets(&rows, stack, reads);
         let mut reads = reads.clone();
         if !unread.is_empty() {
-            reads.extend(self.observe_with(clearance, project, unread, &rows, Share::Spare).await?);
+            reads.extend(self.observe_with(caller, project, unread, &rows, Share::Spare).await?);
         }
-        let sources = SecretSources::StateAndProviders(clearance, &reads);
+        let sources = SecretSources::StateAndProviders(caller, &reads);
         let mut secrets = self.stack_secrets(principal, project, &rows, &selected, sources).await;
         // Only a plan asks for the remains that tell an edited secret file from a deleted one.
         if rows.iter().any(|row| may_be_edited_secret(row, &reads)) {
@@ -194,7 +194,7 @@ impl Observer {
         if self.services.catalog.is_group(&object.type_name) {
             return !changed_inner_secrets(&object.echo, live).is_empty();
         }
-        let ignored = IgnoredChanges::of(row.declared_metadata());
+        let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
         let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
         let live = quiet.as_ref().unwrap_or(live);
         if changed_secrets(rules.schema(), object, live).iter().any(|change| change.after.is_some()) {

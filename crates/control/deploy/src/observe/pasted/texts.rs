@@ -14,7 +14,7 @@ pub(super) fn texts_of(value: &Stored) -> BTreeSet<String> {
 
 /// The strings of one of a row's values, apart from the ignored ones, which an apply copies from the live object.
 pub(super) fn managed_texts(row: &Row, value: &Stored) -> BTreeSet<String> {
-    match IgnoredChanges::of(row.declared_metadata()) {
+    match IgnoredChanges::from_metadata(row.declared_metadata()) {
         Some(ignored) => texts_of(&ignored.removed_from(value)),
         None => texts_of(value),
     }
@@ -22,7 +22,8 @@ pub(super) fn managed_texts(row: &Row, value: &Stored) -> BTreeSet<String> {
 
 /// Whether a row has an ignored string with room for a secret.
 pub(crate) fn has_ignored_text(row: &Row) -> bool {
-    let (Some(object), Some(_)) = (&row.current, IgnoredChanges::of(row.declared_metadata())) else {
+    let (Some(object), Some(_)) = (&row.current, IgnoredChanges::from_metadata(row.declared_metadata()))
+    else {
         return false;
     };
     let managed = managed_texts(row, &object.echo);

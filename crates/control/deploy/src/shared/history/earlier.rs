@@ -24,7 +24,7 @@ pub struct EarlierRows {
 
 impl EarlierRows {
     /// Records the earlier state of the `touched` rows that are in `stack` before or after the plan.
-    pub(crate) fn of(plan: &Plan, stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
+    pub(crate) fn new(plan: &Plan, stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut earlier = Self::default();
         for ChangedRow { id, row, steps } in touched {
             if row.is_none_or(|row| row.stack != *stack) && steps.iter().all(|step| step.stack != *stack) {
@@ -39,7 +39,8 @@ impl EarlierRows {
             }
             let edits = |step: &Step| {
                 step.edit_role().is_some_and(|role| *role != EditRole::Follows)
-                    || GroupChanges::of(plan, step).is_some_and(|group| group.adopted().next().is_some())
+                    || GroupChanges::from_step(plan, step)
+                        .is_some_and(|group| group.adopted().next().is_some())
             };
             if steps.iter().copied().any(edits) {
                 earlier.edited.push((*id).clone());

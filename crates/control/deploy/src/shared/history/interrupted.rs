@@ -86,7 +86,7 @@ pub struct RollbackDelete {
 
 impl PendingRollback {
     /// Describes the pending undos of a plan as steps and objects to delete.
-    pub fn of(plan: &Plan, undos: Vec<PendingUndo>) -> Self {
+    pub fn from_plan(plan: &Plan, undos: Vec<PendingUndo>) -> Self {
         let mut rollback = Self::default();
         for PendingUndo { step, native_id } in undos {
             let Some(step) = plan.step(step) else { continue };

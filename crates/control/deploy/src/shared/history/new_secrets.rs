@@ -17,7 +17,7 @@ pub(crate) struct NewSecrets {
 
 impl NewSecrets {
     /// Collects the secrets that the steps in `stack` declare, apart from those already sent to the same resource.
-    pub(crate) fn of(stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
+    pub(crate) fn new(stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut digests = Vec::new();
         for ChangedRow { row, steps, .. } in touched {
             let mut known = Vec::new();

@@ -65,7 +65,7 @@ pub fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
 impl PropertyEntry {
     /// Builds a property's entry from the step alone. Its `before` is then the live value, not the last applied one.
     pub fn of_patch(step: &Step, path: &Path) -> Option<Self> {
-        let mut entry = Self::of(step, [step.before.as_ref(), None], path)?;
+        let mut entry = Self::from_step(step, [step.before.as_ref(), None], path)?;
         if let Patch::Final(patch) = &step.patch {
             let change =
                 patch.iter().find(|change| change.path.contains(path) || path.contains(&change.path))?;
@@ -76,7 +76,7 @@ impl PropertyEntry {
 
     /// The entry for a property that a step sets; `None` if it certainly stays as it was `sent`. `echo` was the
     /// provider's response to that.
-    pub(crate) fn of(step: &Step, [sent, echo]: [Option<&Stored>; 2], path: &Path) -> Option<Self> {
+    pub(crate) fn from_step(step: &Step, [sent, echo]: [Option<&Stored>; 2], path: &Path) -> Option<Self> {
         let before = sent.and_then(|sent| member(sent, path));
         let after = step.after.as_ref()?.at(path).and_then(|after| after.comparable());
         let patch = if let Patch::Final(patch) = &step.patch { &patch[..] } else { &[] };

@@ -81,7 +81,7 @@ pub struct Literals {
 
 impl Literals {
     /// Collects the literal values of all declared resources, and those among them that are secret.
-    pub fn of(desired: &Desired, catalog: &dyn Catalog) -> Self {
+    pub fn from_desired(desired: &Desired, catalog: &dyn Catalog) -> Self {
         let mut all = Vec::new();
         let mut secret = Vec::new();
         let mut marked = Vec::new();

@@ -19,7 +19,7 @@ use formwork_core_model::{
 };
 use formwork_engine::Ending;
 use formwork_services::error::ControlError;
-use formwork_services::services::attendance::Attendance;
+use formwork_services::services::pending_restores::PendingRestores;
 use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store, StoreError, StoredRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -65,7 +65,7 @@ impl RestoreNote {
     }
 
     /// The note on an apply, if it still has one.
-    pub async fn of(
+    pub async fn for_apply(
         reader: &dyn Reader,
         apply: &OperationId,
     ) -> Result<Option<StoredRecord<Self>>, StoreError> {
@@ -93,7 +93,7 @@ impl RestoreNote {
 /// records which process is attending the apply, and whether it was canceled by force.
 pub async fn ending_write(
     reader: &dyn Reader,
-    attendance: &Attendance,
+    pending_restores: &PendingRestores,
     ending: &Ending<'_>,
 ) -> Result<Option<ObjectWrite>, StoreError> {
     let apply = ending.operation;
@@ -103,8 +103,8 @@ pub async fn ending_write(
     if ending.status == OperationStatus::Succeeded {
         return Ok(Some(ObjectWrite::Delete { id: note_id(apply) }));
     }
-    let Some(mut note) = RestoreNote::of(reader, apply).await? else { return Ok(None) };
-    note.doc.attendant = attendance.has(apply).then(|| attendance.owner.clone());
+    let Some(mut note) = RestoreNote::for_apply(reader, apply).await? else { return Ok(None) };
+    note.doc.attendant = pending_restores.has(apply).then(|| pending_restores.owner.clone());
     note.doc.is_given_up = reader.cancel_request(apply).await? == Some(true);
     Ok(Some(ObjectWrite::Update(note.doc.change(&note.original))))
 }

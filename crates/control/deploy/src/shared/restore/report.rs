@@ -161,7 +161,7 @@ impl ReportDoc {
         let Some(subject) = warning.subject.as_deref() else { return };
         for ReportEntry { resource, steps } in &mut self.entries {
             let is_subject =
-                steps.iter().filter_map(|id| plan.step(*id)).any(|step| Subject::of(step) == *subject);
+                steps.iter().filter_map(|id| plan.step(*id)).any(|step| Subject::from_step(step) == *subject);
             if is_subject && resource.outcome == RestoreOutcome::Deleted {
                 resource.add_reason(&warning.message);
             }
@@ -195,7 +195,7 @@ pub async fn report_of(
         return Ok(None);
     }
     // The note is read first, since the report takes its place.
-    if RestoreNote::of(reader, &apply.id).await?.is_some() {
+    if RestoreNote::for_apply(reader, &apply.id).await?.is_some() {
         return Ok(Some(bare(RestoreStatus::Pending)));
     }
     let Some(stored) = ReportDoc::load(reader, &ReportDoc::id_of(&apply.id)).await? else { return Ok(None) };

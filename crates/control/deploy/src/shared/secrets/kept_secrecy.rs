@@ -13,7 +13,7 @@ pub struct StatedSecrets(Vec<Digest>);
 
 impl StatedSecrets {
     /// Collects the digests of the secrets in the properties that were last sent, apart from references.
-    pub fn of<'s>(all_sent: impl IntoIterator<Item = &'s Stored>) -> Self {
+    pub fn from_sent<'s>(all_sent: impl IntoIterator<Item = &'s Stored>) -> Self {
         let mut digests = Vec::new();
         for sent in all_sent {
             sent.for_each_leaf(&mut |_, leaf| digests.extend(own_digest(leaf)));
@@ -41,7 +41,7 @@ pub fn keep_secrecy(
     catalog: &dyn Catalog,
     key: &InstanceKey,
 ) {
-    let stated = StatedSecrets::of(rows.iter().chain(deleted).filter_map(sent));
+    let stated = StatedSecrets::from_sent(rows.iter().chain(deleted).filter_map(sent));
     if stated.0.is_empty() {
         return;
     }

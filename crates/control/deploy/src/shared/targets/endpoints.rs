@@ -3,7 +3,7 @@
 use super::adjustment::only_adjusts;
 use super::is_target_named;
 use super::replacement::changed_keys;
-use crate::shared::stand_ins::target_stand_in;
+use crate::shared::provisional_rows::provisional_target_row;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
@@ -84,7 +84,7 @@ impl<'a> Endpoints<'a> {
         }
         // Reuse the stored row's id, so that its stored secrets can be decrypted.
         let id = stored.map_or_else(|| "".into(), |row| row.id.clone());
-        let row = Row { id, ..target_stand_in(stack, &declared.label, sent) };
+        let row = Row { id, ..provisional_target_row(stack, &declared.label, sent) };
         NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })
     }
 

@@ -106,9 +106,9 @@ impl Settings {
     }
 
     /// Values like those of a draw, for providers to plan with.
-    pub async fn stand_in(self) -> Result<Secret<Json>, ControlError> {
+    pub async fn dummy_value(self) -> Result<Secret<Json>, ControlError> {
         match self {
-            Self::Password(password) => Ok(Secret::new(json!({ "value": password.stand_in() }))),
+            Self::Password(password) => Ok(Secret::new(json!({ "value": password.dummy_value() }))),
             Self::KeyPair(_) => {
                 let drawn = blocking::spawn(move || self.draw()).await?;
                 drawn.map_err(|message| ControlError::new(ErrorCode::InternalError, message))
@@ -167,7 +167,7 @@ impl Password {
 
     /// A password that could be drawn. It has each kind of character and as many symbols as fit, so that a provider which
     /// rejects one does so in every plan, and not by chance.
-    fn stand_in(&self) -> String {
+    fn dummy_value(&self) -> String {
         let alphabets = self.alphabets();
         let one_of_each = alphabets.iter().filter_map(|(_, alphabet)| alphabet.last());
         let symbols_first = alphabets.iter().rev().flat_map(|(_, alphabet)| alphabet);

@@ -35,7 +35,7 @@ fn a_refusal_after_an_attempt_of_unknown_outcome_leaves_the_object_uncertain() {
                 "update" => world.update("a", &row, json!({"size": 2}), &[]),
                 _ => world.delete("a", &row, &[]),
             };
-            let run = world.run(Provider::of(&world).on("a", verb, &replies));
+            let run = world.run(Provider::from_world(&world).on("a", verb, &replies));
             assert_eq!(certainty(&run, "a"), Some(Certainty::Uncertain), "{verb}, {code}");
             assert_eq!(run.row("a").intent, None);
         }
@@ -48,7 +48,7 @@ fn a_refusal_of_the_only_attempt_says_that_nothing_happened() {
     let row = world.existing("a", json!({"size": 1}));
     world.delete("a", &row, &[]);
     let replies = [Reply::Fail(Code::Throttling), Reply::Fail(Code::AccessDenied)];
-    let run = world.run(Provider::of(&world).on("a", "delete", &replies));
+    let run = world.run(Provider::from_world(&world).on("a", "delete", &replies));
     assert_eq!(certainty(&run, "a"), Some(Certainty::Certain));
 }
 
@@ -68,7 +68,7 @@ fn an_update_that_finds_nothing_proves_the_object_gone_where_nothing_can_be_read
         let mut world = World::new().with(|found| found.read = read);
         let row = world.existing("a", json!({"size": 1}));
         world.update("a", &row, json!({"size": 2}), &[]);
-        world.run(Provider::of(&world).on("a", "update", &[Reply::Fail(Code::NotFound)]))
+        world.run(Provider::from_world(&world).on("a", "update", &[Reply::Fail(Code::NotFound)]))
     };
     let run = gone(false);
     assert_eq!(run.row("a").current, None, "so that the next plan makes it again");
@@ -88,7 +88,7 @@ fn an_update_that_finds_nothing_after_a_lost_attempt_proves_it_too() {
     let row = world.existing("a", json!({"size": 1}));
     world.update("a", &row, json!({"size": 2}), &[]);
     let replies = [Reply::Lost, Reply::Fail(Code::NotFound)];
-    let run = world.run(Provider::of(&world).on("a", "update", &replies));
+    let run = world.run(Provider::from_world(&world).on("a", "update", &replies));
     assert_eq!(run.row("a").current, None);
 }
 
@@ -107,7 +107,7 @@ fn a_condition_that_does_not_hold_still_settles_what_an_uncertain_object_is() {
         step.guard = guard;
         step.patch = Patch::AtRuntime;
         world.rows[1].current.as_mut().expect("its object").certainty = Certainty::Uncertain;
-        let mut provider = Provider::of(&world);
+        let mut provider = Provider::from_world(&world);
         provider.objects.insert("b-0".to_owned(), json!({ "ref0": seen }));
         world.run(provider)
     };

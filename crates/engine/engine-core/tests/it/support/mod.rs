@@ -466,7 +466,7 @@ impl Run {
                 self.later(0, Input::OwnersFound { step, kind, found });
             }
             Act::ReadSideEffects => self.later(0, Input::SideEffectsRead(Vec::new())),
-            Act::CheckBystanders => self.later(0, Input::BystandersChecked(None)),
+            Act::CheckSurvivingObjects => self.later(0, Input::SurvivingObjectsChecked(None)),
             Act::SetTimer(timer) => self.at(timer.at, Input::TimerDue(timer.key)),
             Act::Ask(_) | Act::CancelCall(_) | Act::Finish { .. } => {}
         }

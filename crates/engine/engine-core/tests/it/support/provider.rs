@@ -55,7 +55,7 @@ pub struct Provider {
 }
 
 impl Provider {
-    pub fn of(world: &World) -> Self {
+    pub fn from_world(world: &World) -> Self {
         let mut provider = Self::default();
         for row in &world.rows {
             for object in row.current.iter().chain(&row.deposed) {
@@ -191,7 +191,7 @@ impl Provider {
         match self.objects.get(native_id.as_str()) {
             Some(properties) => {
                 let properties: Stored = properties.clone().into();
-                ReadAnswer::Present { mark: fingerprint(&properties), properties }
+                ReadAnswer::Present { fingerprint: fingerprint(&properties), properties }
             }
             None => ReadAnswer::Gone,
         }

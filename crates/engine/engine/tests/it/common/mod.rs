@@ -4,7 +4,8 @@
 pub mod plans;
 
 use formwork_core_model::{
-    Event, Handover, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
+    Event, InstanceKey, OperationKind, OperationStatus, Plan, PlanAttachments, Row, RowId, SecretSlots,
+    Timestamp,
 };
 use formwork_engine::{
     BeginRequest, Engine, EngineOptions, Finished, Hooks, NoHooks, OperationHandle, Registry,
@@ -124,7 +125,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         plan: Arc::clone(plan),
         secrets: SecretSlots::new(),
         concealed_plan: None,
-        handover: Handover::default(),
+        attachments: PlanAttachments::default(),
         rows,
         minted: plans::minted(plan, id),
         objects: Vec::new(),

@@ -41,7 +41,7 @@ impl IgnoredChanges {
     }
 
     /// The ignored paths in the metadata of a declaration, a step or a row; `None` if there are none.
-    pub fn of(metadata: &Metadata) -> Option<Self> {
+    pub fn from_metadata(metadata: &Metadata) -> Option<Self> {
         Self::new(metadata.lifecycle().ignore_changes.clone(), false)
     }
 
@@ -90,10 +90,10 @@ impl IgnoredChanges {
         let report = Path::of([formwork_core_model::CHANGED_SECRETS]);
         if let Some(changed) = observed.at(&report) {
             edits.push((report, Some(self.removed_from(&changed))));
-            // The report may come with stand-ins of its own.
-            let stand_ins = Path::of([formwork_core_model::OMITTED_SECRETS]);
-            if let (Some(live), None) = (observed.at(&stand_ins), echo.at(&stand_ins)) {
-                edits.push((stand_ins, Some(self.removed_from(&live))));
+            // The report may come with secret digests of its own.
+            let secret_digests = Path::of([formwork_core_model::OMITTED_SECRETS]);
+            if let (Some(live), None) = (observed.at(&secret_digests), echo.at(&secret_digests)) {
+                edits.push((secret_digests, Some(self.removed_from(&live))));
             }
         }
         edited(observed, edits)

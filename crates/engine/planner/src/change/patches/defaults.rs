@@ -28,7 +28,7 @@ pub fn without_defaults(
         }
         let readable = live.filter(|_| !is_private(hint(schema, &name)));
         if let Some(existing) = property_of(readable.unwrap_or(sent), &name) {
-            value = defaults.replaced(value, &path, &existing, MergeRules::of(schema, &name));
+            value = defaults.replaced(value, &path, &existing, MergeRules::from_schema(schema, &name));
         }
         written.insert(name, value);
     }

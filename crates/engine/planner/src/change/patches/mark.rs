@@ -50,7 +50,7 @@ pub struct PatchedProperty {
 
 impl PatchMark {
     /// The mark in the metadata of a forma's row or step.
-    pub fn of(metadata: &Metadata) -> Option<Self> {
+    pub fn from_metadata(metadata: &Metadata) -> Option<Self> {
         Self::deserialize(metadata.annotations()?.get(PATCH)?).ok()
     }
 
@@ -77,7 +77,7 @@ impl PatchMark {
     /// Adds the changes of a patch's step to its mark. `object` is that of its row.
     pub fn record(step: &mut Step, object: Option<&Object>) {
         let Some(after) = &step.after else { return };
-        let mut mark = Self::of(&step.metadata).unwrap_or_default();
+        let mut mark = Self::from_metadata(&step.metadata).unwrap_or_default();
         let patch = mark.numbers().last().map_or(1, |last| last.saturating_add(1));
         mark.is_created |= object.is_none();
         let mut changes = Vec::new();

@@ -20,7 +20,7 @@ impl Checks<'_, '_> {
     ) -> ChangeDecision {
         let resource = case.resource();
         // Templates, rollbacks and restores have warnings of their own.
-        let is_of_forma = self.world.stack(case.node.stack).matching != Matching::Label
+        let is_of_forma = self.index.stack(case.node.stack).matching != Matching::Label
             && Subject::at(&resource.path).is_none();
         if !is_of_forma || case.adopts || existing.ownership != Ownership::Full {
             return decision;
@@ -45,7 +45,7 @@ impl Checks<'_, '_> {
                 format!("`{}.{path}` is no longer declared, but its live value stays", resource.label);
             let warning = Diagnostic::warning(ErrorCode::MissingProperty, resource.path.clone(), message);
             let hint = "to reset it, declare the value that it should have, or run `formwork rollback`";
-            self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
+            self.found.push(warning.at(declaration_place(self.index, resource)).hint(hint));
         }
         if decision == ChangeDecision::NoOp && !dropped.is_empty() {
             ChangeDecision::Record

@@ -15,7 +15,7 @@ impl<'a> Checks<'_, 'a> {
         case: &DeclaredResource<'_, 'a>,
         properties: &DeclaredProperties<'_>,
     ) {
-        let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
+        let Some(rules) = &self.index.kind(case.node.kind).rules else { return };
         let resource = case.resource();
         for path in rules.identity() {
             if !declared_at(properties, path).is_some_and(|value| self.is_secret(case, value)) {
@@ -32,7 +32,7 @@ impl<'a> Checks<'_, 'a> {
                  plaintext",
                 resource.label, resource.type_name
             );
-            let place = self.world.request.desired.source_map.place(&full);
+            let place = self.index.request.desired.source_map.place(&full);
             let error = Diagnostic::error(ErrorCode::ExposedCredential, full, message).at(place);
             self.found.push(error.hint("use a value that is not secret"));
         }
@@ -59,11 +59,11 @@ impl<'a> Checks<'_, 'a> {
             let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
             let full = resource.properties_path.join(path);
             if declared_at(properties, path).is_some_and(|value| value.as_plain().is_none())
-                && self.world.leads_to_secret(case.node.stack, &references)
+                && self.index.leads_to_secret(case.node.stack, &references)
                 && self.found.errors().all(|found| found.path != full)
             {
                 let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
-                let place = self.world.request.desired.source_map.place(&full);
+                let place = self.index.request.desired.source_map.place(&full);
                 let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
                 self.found.push(error.hint("refer to a property that holds the whole value"));
             }
@@ -77,7 +77,7 @@ impl<'a> Checks<'_, 'a> {
             found |= match leaf {
                 PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
                 PlannedLeaf::Unknown { from, secret } => {
-                    *secret || self.world.leads_to_secret(case.node.stack, from)
+                    *secret || self.index.leads_to_secret(case.node.stack, from)
                 }
             };
         });

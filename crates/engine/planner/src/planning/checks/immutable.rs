@@ -27,7 +27,7 @@ impl Checks<'_, '_> {
                 .replace("{current}", &in_words(operation.before.as_ref().map(Stored::masked)))
                 .replace("{declared}", &in_words(operation.after.as_ref().map(Planned::masked)));
             let path = resource.properties_path.join(&operation.path);
-            let place = self.world.request.desired.source_map.place(&path);
+            let place = self.index.request.desired.source_map.place(&path);
             let code = ErrorCode::ImmutableProperty;
             let diagnostic = if !is_of_platform && is_surely_rejected(case, operation) {
                 Diagnostic::error(code, path, text)

@@ -17,13 +17,13 @@ use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Step};
 
 /// Reports the faults of a request.
 pub(crate) struct Checks<'c, 'a> {
-    world: &'c RequestIndex<'a>,
+    index: &'c RequestIndex<'a>,
     found: &'c mut Diagnostics,
 }
 
 impl<'c, 'a> Checks<'c, 'a> {
-    pub(crate) fn new(world: &'c RequestIndex<'a>, found: &'c mut Diagnostics) -> Self {
-        Self { world, found }
+    pub(crate) fn new(index: &'c RequestIndex<'a>, found: &'c mut Diagnostics) -> Self {
+        Self { index, found }
     }
 
     /// Warns of the deletes and moves that may not be what the user meant. `steps` are all steps of the plan.
@@ -40,7 +40,7 @@ impl<'c, 'a> Checks<'c, 'a> {
         let text =
             format!("`{label}` could not be read ({message}); planned from its last state in the ledger");
         let path = case.resource().path.clone();
-        let place = declaration_place(self.world, case.resource());
+        let place = declaration_place(self.index, case.resource());
         self.found.push(Diagnostic::warning(ErrorCode::UnreadableResource, path, text).at(place));
     }
 
@@ -51,7 +51,7 @@ impl<'c, 'a> Checks<'c, 'a> {
             let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
             let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text);
             self.found
-                .push(error.at(declaration_place(self.world, resource)).hint("remove the ignored paths"));
+                .push(error.at(declaration_place(self.index, resource)).hint("remove the ignored paths"));
         }
     }
 }

@@ -8,13 +8,13 @@ impl Checks<'_, '_> {
     /// scope (the id of the place behind a target) as its original, and the objects at the old address are
     /// then orphaned.
     pub(super) fn warn_of_other_addresses(&mut self) {
-        let world = self.world;
-        for ((old, new), keys) in &world.request.moves.other_addresses {
+        let index = self.index;
+        for ((old, new), keys) in &index.request.moves.other_addresses {
             // Two different targets are worth a warning only if a row moves between them.
             let crosses = |row: &usize| {
-                world.request.rows[*row].target() == Some(old) && world.new_target(*row) == Some(new)
+                index.request.rows[*row].target() == Some(old) && index.new_target(*row) == Some(new)
             };
-            if old != new && !world.moved.iter().any(crosses) {
+            if old != new && !index.moved.iter().any(crosses) {
                 continue;
             }
             let keys = keys.join("`, `");
@@ -26,12 +26,12 @@ impl Checks<'_, '_> {
             let message = format!(
                 "{change} (`{keys}`). Its plugin reports the same place, so nothing is created at the new address or deleted at the old one"
             );
-            let mut declared = world.nodes.iter().map(|node| node.resource);
+            let mut declared = index.nodes.iter().map(|node| node.resource);
             let target =
                 declared.find(|resource| resource.is_target() && resource.label.as_str() == new.as_str());
             let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
-            let place = target.and_then(|resource| world.request.desired.source_map.place(&resource.path));
-            let settings = world.request.hints.clone_settings();
+            let place = target.and_then(|resource| index.request.desired.source_map.place(&resource.path));
+            let settings = index.request.hints.clone_settings();
             let examples: Vec<String> =
                 settings.map(|(namespace, setting)| format!("{namespace}: `{setting}`")).collect();
             let examples =

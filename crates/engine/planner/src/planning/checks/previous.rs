@@ -20,30 +20,30 @@ impl<'a> Checks<'_, 'a> {
         case: &DeclaredResource<'_, 'a>,
         previous: Option<&'a Stored>,
     ) {
-        if self.world.request.incomplete {
+        if self.index.request.incomplete {
             return;
         }
         let resource = case.resource();
         for (path, secret) in lacking(&resource.properties, case.schema, previous) {
             let error = missing_previous_error(resource, &path, secret);
-            let place = self.world.request.desired.source_map.place(&error.path);
+            let place = self.index.request.desired.source_map.place(&error.path);
             self.found.push(error.at(place));
         }
     }
 
     /// Rejects the placeholders of a planned resource that have no previous value, where leaving them out may remove one.
-    pub(crate) fn reject_empty_placeholders(&mut self, index: u32, step: &Step) {
-        let world = self.world;
-        let node = world.node(index);
-        let Some(schema) = world.kind(node.kind).schema() else { return };
-        if world.request.incomplete {
+    pub(crate) fn reject_empty_placeholders(&mut self, position: u32, step: &Step) {
+        let index = self.index;
+        let node = index.node(position);
+        let Some(schema) = index.kind(node.kind).schema() else { return };
+        if index.request.incomplete {
             return;
         }
-        let object = node.row.and_then(|row| world.request.rows[row].current.as_ref());
+        let object = node.row.and_then(|row| index.request.rows[row].current.as_ref());
         let previous = object.filter(|object| object.type_name == step.type_name).map(|object| &object.sent);
         let declared = &node.resource.properties;
         // A template drops a field that was never stored, as its specification says.
-        let is_template = world.stack(node.stack).matching == Matching::Label;
+        let is_template = index.stack(node.stack).matching == Matching::Label;
         declared.for_each_leaf(&mut |path, leaf| {
             if !is_placeholder(leaf) || previous.is_some_and(|sent| subtree(sent, path.segments()).is_some())
             {
@@ -64,7 +64,7 @@ impl<'a> Checks<'_, 'a> {
             if !is_reported && (is_hidden || !is_template && needs_value(step, schema, previous, path)) {
                 let text =
                     format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
-                let place = world.request.desired.source_map.place(&full);
+                let place = index.request.desired.source_map.place(&full);
                 let error = Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, text);
                 self.found.push(error.at(place).hint("supply the value, or remove the placeholder"));
             }
@@ -75,8 +75,8 @@ impl<'a> Checks<'_, 'a> {
     /// only its declared properties, its front end has already checked it.
     pub(crate) fn reject_incomplete(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
-        let owns_all = self.world.stack(case.node.stack).ownership != Ownership::DeclaredOnly;
-        if self.world.request.incomplete || !owns_all {
+        let owns_all = self.index.stack(case.node.stack).ownership != Ownership::DeclaredOnly;
+        if self.index.request.incomplete || !owns_all {
             return;
         }
         let is_declared = |name: &str| match &resource.properties {
@@ -92,7 +92,7 @@ impl<'a> Checks<'_, 'a> {
             let path = resource.properties_path.key(name.clone());
             let text = format!("`{}` must be created and lacks `{name}`", resource.label);
             let error = Diagnostic::error(ErrorCode::MissingProperty, path, text);
-            let place = declaration_place(self.world, resource);
+            let place = declaration_place(self.index, resource);
             self.found.push(error.at(place).hint("declare it"));
         }
     }
@@ -106,7 +106,7 @@ impl<'a> Checks<'_, 'a> {
         patch: &[PatchOp],
     ) {
         let resource = case.resource();
-        let contents = self.world.request.hints.contents(&resource.type_name);
+        let contents = self.index.request.hints.contents(&resource.type_name);
         for content in contents.iter().filter(|content| content.required) {
             let mut spellings = content.properties.iter().chain(&content.secret_property);
             if spellings.clone().any(|spelling| properties.0.iter().any(|(name, _)| **name == **spelling)) {
@@ -119,7 +119,7 @@ impl<'a> Checks<'_, 'a> {
             let error = Diagnostic::error(ErrorCode::MissingProperty, path, text);
             let hint =
                 format!("declare it, or add `{name}` to the resource's ignored changes to leave it as it is");
-            self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
+            self.found.push(error.at(declaration_place(self.index, resource)).hint(hint));
         }
     }
 }

@@ -49,7 +49,7 @@ impl Checks<'_, '_> {
         for step in steps.iter().filter(|step| step.action == Action::Delete { replacing: false }) {
             deleted.entry(step.type_name.as_str()).or_insert(step);
         }
-        let new = self.world.nodes.iter().filter(|node| node.row.is_none()).map(|node| node.resource);
+        let new = self.index.nodes.iter().filter(|node| node.row.is_none()).map(|node| node.resource);
         for resource in new {
             let Some((alias, gone)) = resource.alias.as_ref().zip(deleted.get(resource.type_name.as_str()))
             else {
@@ -62,7 +62,7 @@ impl Checks<'_, '_> {
             let warning = Diagnostic::warning(ErrorCode::LooksRenamed, resource.path.clone(), message)
                 .refined(ErrorCode::UnmatchedAlias);
             let hint = self.alias_hint(gone);
-            self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
+            self.found.push(warning.at(declaration_place(self.index, resource)).hint(hint));
         }
     }
 
@@ -70,27 +70,27 @@ impl Checks<'_, '_> {
     /// Only templates match by label alone.
     fn alias_hint(&self, gone: &Step) -> String {
         let is_template =
-            self.world.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
+            self.index.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
         format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 
     /// The properties that were last sent to the current object of a step's row.
     fn sent(&self, step: &Step) -> Option<&formwork_core_model::Stored> {
         let id = step.row.existing()?;
-        let row = &self.world.request.rows[*self.world.row_index.get(id)?];
+        let row = &self.index.request.rows[*self.index.row_index.get(id)?];
         row.current.as_ref().map(|object| &object.sent)
     }
 
     /// The identity of a declaration or an object; `None` if its identifier is unknown or secret.
     fn identity_key<'s, L: Clone>(&self, step: &'s Step, value: &Tree<L>) -> Option<IdentityKey<'s>> {
-        let rules = self.world.request.catalog.get(&step.type_name)?;
+        let rules = self.index.request.catalog.get(&step.type_name)?;
         let identifier = plaintext_at(value, rules.identity().first()?)?;
         Some((step.type_name.as_str(), step.target.name.as_str(), identifier))
     }
 
     /// Whether all identifying properties that are known on both sides are equal.
     fn agrees<L: Clone, M: Clone>(&self, step: &Step, one: &Tree<L>, other: &Tree<M>) -> bool {
-        let Some(rules) = self.world.request.catalog.get(&step.type_name) else { return false };
+        let Some(rules) = self.index.request.catalog.get(&step.type_name) else { return false };
         rules.identity().iter().all(|path| match (plaintext_at(one, path), plaintext_at(other, path)) {
             (Some(one), Some(other)) => one == other,
             _ => true,

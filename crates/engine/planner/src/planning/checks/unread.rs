@@ -38,7 +38,7 @@ impl Checks<'_, '_> {
             );
             let at = resource.properties_path.join(&path);
             let warning = Diagnostic::warning(ErrorCode::ImmutableProperty, at, text)
-                .at(declaration_place(self.world, resource))
+                .at(declaration_place(self.index, resource))
                 .hint("if it has another, replace the resource, as with `--replace`");
             self.found.push(warning);
         }

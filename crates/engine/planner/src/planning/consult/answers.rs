@@ -1,18 +1,18 @@
 //! The answers that a plan relies on: their problems and warnings, and the data that comes with them.
 
-use super::{Consultation, QuestionState};
+use super::{ProviderRound, QuestionState};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
 use crate::planning::draft::PlanDraft;
 use crate::{PluginFindings, ProviderValue, Report};
 use formwork_core_model::reserved::ANNOUNCED_HOOKS;
 use formwork_core_model::{
-    Action, Diagnostic, Diagnostics, ErrorCode, Handover, Json, Patch, Path, PlannedLeaf, RowRef, Segment,
-    TypeName,
+    Action, Diagnostic, Diagnostics, ErrorCode, Json, Patch, Path, PlanAttachments, PlannedLeaf, RowRef,
+    Segment, TypeName,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-impl<'w, 'a> Consultation<'w, 'a> {
+impl<'w, 'a> ProviderRound<'w, 'a> {
     /// Records that the plan relies on an answer, so that its problems and warnings are reported.
     pub(super) fn rely_on(
         &mut self,
@@ -43,7 +43,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         // One diagnostic for each severity and text, with the resources that it concerns.
         let mut reports: indexmap::IndexMap<(bool, &str), (Diagnostic, Vec<u32>)> = indexmap::IndexMap::new();
         for (index, opinion) in &self.relied_on {
-            let node = self.world.node(*index);
+            let node = self.index.node(*index);
             let resource = node.resource;
             let root = Path::root();
             let excused = opinion.unless_changed.iter().any(|name| changed.contains(name));
@@ -59,11 +59,11 @@ impl<'w, 'a> Consultation<'w, 'a> {
                     let full = resource.properties_path.join(path);
                     let (message, place) = if path.is_root() {
                         let lead = if opinion.failure.is_some() { "Cannot check " } else { "" };
-                        (format!("{lead}`{label}`: {text}"), declaration_place(self.world, resource))
+                        (format!("{lead}`{label}`: {text}"), declaration_place(self.index, resource))
                     } else {
                         (
                             format!("`{label}.{path}`: {text}"),
-                            self.world.request.desired.source_map.place(&full),
+                            self.index.request.desired.source_map.place(&full),
                         )
                     };
                     let is_failure = opinion.failure.is_some();
@@ -89,7 +89,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         for (mut diagnostic, nodes) in reports.into_values() {
             if let [_, second, rest @ ..] = nodes.as_slice() {
                 let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-                let label = &self.world.node(*second).resource.label;
+                let label = &self.index.node(*second).resource.label;
                 diagnostic = diagnostic.note(format!("the same holds for `{label}`{more}"));
             }
             found.push(diagnostic);
@@ -97,16 +97,16 @@ impl<'w, 'a> Consultation<'w, 'a> {
     }
 
     /// Hands over the reads of the answers that the plan relies on.
-    pub(crate) fn handover(&self) -> Handover {
-        let mut handover = Handover::default();
+    pub(crate) fn attachments(&self) -> PlanAttachments {
+        let mut attachments = PlanAttachments::default();
         for (index, opinion) in &self.relied_on {
             let Some(reads) = &opinion.reads else { continue };
-            let node = self.world.node(*index);
-            let stack = &self.world.stack(node.stack).id;
+            let node = self.index.node(*index);
+            let stack = &self.index.stack(node.stack).id;
             let group = (stack.clone(), node.resource.type_name.clone(), node.resource.label.clone());
-            handover.group_reads.insert(group, reads.0.clone());
+            attachments.group_reads.insert(group, reads.0.clone());
         }
-        handover
+        attachments
     }
 
     /// The findings in the answers that the plan relies on.
@@ -114,10 +114,10 @@ impl<'w, 'a> Consultation<'w, 'a> {
         let mut findings = PluginFindings::default();
         for (index, opinion) in &self.relied_on {
             for code in opinion.findings.keys() {
-                findings.add(*code, self.world.node(*index).name.clone());
+                findings.add(*code, self.index.node(*index).name.clone());
             }
             if let Some(change) = &opinion.code {
-                findings.add_code_change(self.world.node(*index).name.clone(), change.clone());
+                findings.add_code_change(self.index.node(*index).name.clone(), change.clone());
             }
         }
         findings
@@ -128,7 +128,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         let mut reports = Vec::new();
         for (index, opinion) in &self.relied_on {
             if let Some(report) = &opinion.report {
-                reports.push((self.world.node(*index).name.clone(), report.clone()));
+                reports.push((self.index.node(*index).name.clone(), report.clone()));
             }
         }
         reports
@@ -141,7 +141,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         for (index, opinion) in &self.relied_on {
             let change = opinion.changes.iter().find(|change| change.path == path);
             if let Some(value) = change.and_then(|change| change.after.clone()) {
-                announced.insert(self.world.node(*index).name.clone(), value);
+                announced.insert(self.index.node(*index).name.clone(), value);
             }
         }
         announced
@@ -154,7 +154,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
             let Some(step) = draft.last_step(*index) else { continue };
             // A final patch has these values already.
             let is_write = matches!(step.action, Action::Create | Action::Replace | Action::Update);
-            if !is_write || matches!(step.patch, Patch::Final(_)) || !self.world.node(*index).abilities.plans
+            if !is_write || matches!(step.patch, Patch::Final(_)) || !self.index.node(*index).abilities.plans
             {
                 continue;
             }

@@ -24,8 +24,8 @@ use std::sync::Arc;
 type MarkedTarget = (Arc<QuestionTarget>, Vec<u8>);
 
 /// The provider questions and answers of one planning round.
-pub(crate) struct Consultation<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+pub(crate) struct ProviderRound<'w, 'a> {
+    index: &'w RequestIndex<'a>,
     opinions: &'w Opinions,
     /// The questions without an answer.
     questions: Vec<Question>,
@@ -60,14 +60,14 @@ pub(crate) enum ReferenceValues {
     Planned,
     /// Their current values.
     Present,
-    /// The planned values, with stand-ins for those that generators are yet to draw.
-    StandIn,
+    /// The planned values, with dummy values for those that generators are yet to draw.
+    DummyValue,
 }
 
-impl<'w, 'a> Consultation<'w, 'a> {
-    pub(crate) fn new(world: &'w RequestIndex<'a>, opinions: &'w Opinions) -> Self {
+impl<'w, 'a> ProviderRound<'w, 'a> {
+    pub(crate) fn new(index: &'w RequestIndex<'a>, opinions: &'w Opinions) -> Self {
         Self {
-            world,
+            index,
             opinions,
             questions: Vec::new(),
             foreseen: FxHashMap::default(),
@@ -131,7 +131,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
                 if is_new_group {
                     self.foreseen.insert(case.index, opinion);
                 }
-                provider::created(self.world.request.key, opinion)
+                provider::created(self.index.request.key, opinion)
             }
             QuestionState::Open if is_new_group => {
                 self.awaited.insert(case.index);
@@ -197,7 +197,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         // Ask again with the references' current values, to learn whether the unknown ones alone cause the
         // changes.
         let mut with_last_values = None;
-        if !is_known && !opinion.changes.is_empty() && !opinion.replaces_for_stand_in {
+        if !is_known && !opinion.changes.is_empty() && !opinion.replaces_for_dummy_value {
             let (present, _) = self.resolve_quietly(draft, case.index, previous, ReferenceValues::Present);
             let present = if existing.ownership == Ownership::Additive {
                 let configured =
@@ -216,7 +216,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
             }
         }
         let decision =
-            provider::decide(existing, properties, self.world.request.key, opinion, with_last_values);
+            provider::decide(existing, properties, self.index.request.key, opinion, with_last_values);
         match decision {
             // The earlier call may still change the object, so the provider is asked again after it.
             ChangeDecision::NoOp | ChangeDecision::Record if case.is_resolving() => {
@@ -264,7 +264,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         if !patch.is_empty() && patch.iter().all(needs_no_write) { ChangeDecision::Record } else { decision }
     }
 
-    /// The decision on an object whose only changes are unknown, after a dry run with stand-ins for generated values.
+    /// The decision on an object whose only changes are unknown, after a dry run with dummy values for generated values.
     fn after_dry_run_of_draw(
         &mut self,
         case: &DeclaredResource<'_, '_>,
@@ -281,7 +281,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
             }
             // A replacement is planned already, so the update's rejection is expected.
             ChangeDecision::Undetermined { may_replace: true, .. } => own,
-            ChangeDecision::Undetermined { patch, .. } if opinion.replaces_for_stand_in => {
+            ChangeDecision::Undetermined { patch, .. } if opinion.replaces_for_dummy_value => {
                 self.rely_on(case, asked);
                 provider::after_dry_run(patch, opinion)
             }
@@ -302,7 +302,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         properties: &DeclaredProperties<'_>,
         sent: &Stored,
     ) -> bool {
-        if !case.row.is_some_and(|row| self.opinions.trusts(&row.id, self.world.request.skips)) {
+        if !case.row.is_some_and(|row| self.opinions.trusts(&row.id, self.index.request.skips)) {
             return false;
         }
         let is_literal = case.resource().properties.as_plain().is_some();
@@ -312,7 +312,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         let declared = properties.to_planned();
         // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
         let may_have_changed = |on: &u32| {
-            !self.world.node(*on).resource.is_target()
+            !self.index.node(*on).resource.is_target()
                 && draft.planned_outcomes[*on as usize].is_some_and(|outcome| {
                     let step = &draft.steps[outcome.step.index()];
                     step.action.has_effect() || step.has_inputs()
@@ -324,7 +324,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
                 && declared.at(path).is_none_or(|value| value.as_plain().is_none());
         });
         let may_borrow_new_secret =
-            borrows_secret && draft.links.nodes.of(case.index as usize).iter().any(may_have_changed);
+            borrows_secret && draft.links.nodes.successors(case.index as usize).iter().any(may_have_changed);
         !may_borrow_new_secret
             && declared.comparable().is_some_and(|declared| same(&declared, &sent.comparable()))
     }
@@ -332,7 +332,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
     /// Whether a change of create-only properties is tried as an update first.
     fn may_try_in_place(&self, case: &DeclaredResource<'_, '_>) -> bool {
         case.resource().handling.fixed.is_empty()
-            && self.world.kind(case.node.kind).rules.as_ref().is_some_and(|rules| rules.tries_create_only())
+            && self.index.kind(case.node.kind).rules.as_ref().is_some_and(|rules| rules.tries_create_only())
     }
 
     /// Turns a replacement into an update if its dry run was accepted. A rejection is the expected answer, and is not
@@ -364,11 +364,11 @@ impl<'w, 'a> Consultation<'w, 'a> {
     fn has_new_outputs(&mut self, case: &DeclaredResource<'_, '_>, existing: &ExistingObject<'_>) -> bool {
         let echo = &existing.object.echo;
         let Some(observed) = existing.observed.filter(|observed| *observed != echo) else { return false };
-        let world = self.world;
+        let index = self.index;
         // Collect, once, the top-level properties that any declaration or stack output refers to.
         let referred = self.referred.get_or_insert_with(|| {
-            let resources = world.nodes.iter().map(|node| (node.stack, &node.resource.properties));
-            let stacks = world.request.desired.stacks.iter().enumerate();
+            let resources = index.nodes.iter().map(|node| (node.stack, &node.resource.properties));
+            let stacks = index.request.desired.stacks.iter().enumerate();
             let outputs = stacks.flat_map(|(at, stack)| stack.outputs.values().map(move |expr| (at, expr)));
             let mut referred = FxHashSet::default();
             for (stack, expr) in resources.chain(outputs) {
@@ -381,7 +381,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
                         },
                         RefPath::NativeId => None,
                     };
-                    if let (Referent::Node(node), Some(name)) = (world.find(stack, &reference.to), name) {
+                    if let (Referent::Node(node), Some(name)) = (index.find(stack, &reference.to), name) {
                         referred.insert((node, Arc::clone(name)));
                     }
                 });

@@ -1,6 +1,6 @@
 //! Builds the question to a provider about one resource, and looks up its answer.
 
-use super::{Consultation, MarkedTarget, QuestionState, ReferenceValues};
+use super::{MarkedTarget, ProviderRound, QuestionState, ReferenceValues};
 use crate::change::DeclaredProperties;
 use crate::opinion::{Question, QuestionKey, QuestionTarget, QuestionValue};
 use crate::planning::case::DeclaredResource;
@@ -11,7 +11,7 @@ use crate::planning::resolve::{Resolver, SecretSource, Sources};
 use formwork_core_model::{Diagnostics, Label, NativeId, Planned, PlannedLeaf, Ref, Stored, TargetName};
 use std::sync::Arc;
 
-impl<'w, 'a> Consultation<'w, 'a> {
+impl<'w, 'a> ProviderRound<'w, 'a> {
     /// Looks up the answer to a question, and notes the question if there is none.
     pub(crate) fn ask(
         &mut self,
@@ -26,13 +26,13 @@ impl<'w, 'a> Consultation<'w, 'a> {
             return QuestionState::Impossible;
         };
         let resource = case.resource();
-        let stack = &self.world.stack(case.node.stack).id;
+        let stack = &self.index.stack(case.node.stack).id;
         let pending_dependencies = if case.is_group() {
             draft.has_pending_depends_on(case)
         } else {
             case.node.abilities.dry_runs && draft.has_pending_dependencies(case)
         };
-        let key = QuestionKey(self.world.request.key.token(&[
+        let key = QuestionKey(self.index.request.key.token(&[
             stack.as_str().as_bytes(),
             resource.label.as_str().as_bytes(),
             resource.type_name.as_str().as_bytes(),
@@ -53,19 +53,20 @@ impl<'w, 'a> Consultation<'w, 'a> {
             return QuestionState::Open;
         }
         // A dependency is a new group whose outputs the next round will know, so this question would be asked again.
-        if draft.links.nodes.of(case.index as usize).iter().any(|on| self.awaited.contains(on)) {
+        if draft.links.nodes.successors(case.index as usize).iter().any(|on| self.awaited.contains(on)) {
             return QuestionState::Open;
         }
         let properties = self.question_value(draft, case.index, planned, previous, values);
-        let needs_stand_in = object.is_some()
+        let needs_dummy_value = object.is_some()
             && Draws::new(draft, &self.foreseen).are_awaited_by(case.node.stack, &properties.planned);
-        let stand_in =
-            if needs_stand_in { self.with_stand_ins(draft, case, &properties, previous) } else { None };
-        let stand_in_lender =
-            stand_in.as_deref().and_then(|value| self.forbidden_lender(case, &properties.planned, value));
+        let dummy_value =
+            if needs_dummy_value { self.with_dummy_values(draft, case, &properties, previous) } else { None };
+        let dummy_value_secret_source = dummy_value
+            .as_deref()
+            .and_then(|value| self.forbidden_secret_source(case, &properties.planned, value));
         let question = Question {
-            stand_in: stand_in.filter(|_| stand_in_lender.is_none()),
-            stand_in_lender,
+            dummy_value: dummy_value.filter(|_| dummy_value_secret_source.is_none()),
+            dummy_value_secret_source,
             key,
             stack: stack.clone(),
             label: resource.label.clone(),
@@ -86,49 +87,52 @@ impl<'w, 'a> Consultation<'w, 'a> {
         QuestionState::Open
     }
 
-    /// The properties of an update, with stand-ins for the values that generators are yet to draw.
-    fn with_stand_ins(
+    /// The properties of an update, with dummy values for the values that generators are yet to draw.
+    fn with_dummy_values(
         &self,
         draft: &PlanDraft<'_, 'a>,
         case: &DeclaredResource<'_, 'a>,
         asked: &QuestionValue,
         previous: Option<&'a Stored>,
     ) -> Option<Box<QuestionValue>> {
-        let (resolved, sources) = self.resolve_quietly(draft, case.index, previous, ReferenceValues::StandIn);
+        let (resolved, sources) =
+            self.resolve_quietly(draft, case.index, previous, ReferenceValues::DummyValue);
         let resolved = resolved.to_planned();
         // The known parts stay as they are asked, since they may have been merged with the object's values.
         let Ok(planned) = asked.planned.try_map::<_, std::convert::Infallible>(&mut |path, leaf| {
-            let stand_in = if matches!(leaf, PlannedLeaf::Unknown { .. }) { resolved.at(path) } else { None };
-            Ok(stand_in.or_else(|| Some(Planned::Leaf(leaf.clone()))))
+            let dummy_value =
+                if matches!(leaf, PlannedLeaf::Unknown { .. }) { resolved.at(path) } else { None };
+            Ok(dummy_value.or_else(|| Some(Planned::Leaf(leaf.clone()))))
         });
         let properties =
             QuestionValue { planned: planned?, secrets: sources.into_inner(), row: asked.row.clone() };
         Some(Box::new(properties))
     }
 
-    /// The resource of another stack whose secret a caller who may only plan would get with some stand-ins.
-    fn forbidden_lender(
+    /// The resource of another stack whose secret a caller who may only plan would get with some dummy values.
+    fn forbidden_secret_source(
         &self,
         case: &DeclaredResource<'_, '_>,
         asked: &Planned,
-        stand_in: &QuestionValue,
+        dummy_value: &QuestionValue,
     ) -> Option<Label> {
         if !self.opinions.restricted {
             return None;
         }
-        let stack = &self.world.stack(case.node.stack).id;
-        let lender = stand_in.new_lender(stack, case.row).map(|lender| lender.label.clone());
-        lender.or_else(|| self.newly_awaited_group(case, asked))
+        let stack = &self.index.stack(case.node.stack).id;
+        let secret_source =
+            dummy_value.new_secret_source(stack, case.row).map(|secret_source| secret_source.label.clone());
+        secret_source.or_else(|| self.newly_awaited_group(case, asked))
     }
 
-    /// A group in another stack whose output a value waits for, and to which its resource has no applied reference. The stand-in
+    /// A group in another stack whose output a value waits for, and to which its resource has no applied reference. The dummy value
     /// for that output may contain the group's real secrets.
     fn newly_awaited_group(&self, case: &DeclaredResource<'_, '_>, value: &Planned) -> Option<Label> {
         let stack = case.node.stack;
         let group_of = |reference: &Ref| {
-            let Referent::Node(node) = self.world.find(stack, &reference.to) else { return None };
-            let source = self.world.node(node);
-            let id = self.world.find_row(stack, &reference.to).map(|row| &self.world.request.rows[row].id);
+            let Referent::Node(node) = self.index.find(stack, &reference.to) else { return None };
+            let source = self.index.node(node);
+            let id = self.index.find_row(stack, &reference.to).map(|row| &self.index.request.rows[row].id);
             let is_applied = case.row.zip(id).is_some_and(|(row, id)| row.references.contains(id));
             (source.is_group() && source.stack != stack && !is_applied).then(|| source.resource.label.clone())
         };
@@ -152,17 +156,17 @@ impl<'w, 'a> Consultation<'w, 'a> {
         let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
         let changes =
             |node: u32| draft.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
-        let node = match self.world.find_target(case.node.stack, &name) {
+        let node = match self.index.find_target(case.node.stack, &name) {
             Referent::Node(node) if changes(node) => node,
             _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
         };
         if let Some(known) = self.targets.get(&node) {
             return known.clone();
         }
-        let previous = self.world.object_of(node).map(|(object, _)| &object.sent);
+        let previous = self.index.object_of(node).map(|(object, _)| &object.sent);
         let planned = self.resolve_quietly(draft, node, previous, ReferenceValues::Planned).0.to_planned();
         let target = planned.is_known().then(|| {
-            let mark = self.world.request.key.token(&[&serde_json::to_vec(&planned).unwrap_or_default()]);
+            let mark = self.index.request.key.token(&[&serde_json::to_vec(&planned).unwrap_or_default()]);
             let declared =
                 Some(self.question_value(draft, node, planned, previous, ReferenceValues::Planned));
             (Arc::new(QuestionTarget { name, declared }), mark.to_vec())
@@ -187,7 +191,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         } else {
             Vec::new()
         };
-        let row = self.world.row_of(Referent::Node(node)).map(|row| row.id.clone());
+        let row = self.index.row_of(Referent::Node(node)).map(|row| row.id.clone());
         QuestionValue { planned, secrets, row }
     }
 
@@ -201,7 +205,7 @@ impl<'w, 'a> Consultation<'w, 'a> {
         values: ReferenceValues,
     ) -> (DeclaredProperties<'a>, Sources) {
         let sources = Sources::default();
-        let Some(case) = DeclaredResource::new(self.world, index) else {
+        let Some(case) = DeclaredResource::new(self.index, index) else {
             return (DeclaredProperties::default(), sources);
         };
         let mut unreported = Diagnostics::default();

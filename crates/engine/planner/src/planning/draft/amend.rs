@@ -14,7 +14,7 @@ impl PlanDraft<'_, '_> {
             return;
         }
         let mut step = self.step(case, Action::Rename { from: row.label.clone() });
-        step.cause = cause_about(self.world, case.resource(), &format!("is renamed from `{}`", row.label));
+        step.cause = cause_about(self.index, case.resource(), &format!("is renamed from `{}`", row.label));
         self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
@@ -25,25 +25,25 @@ impl PlanDraft<'_, '_> {
             let remaining = row.references.iter().filter(|id| !self.is_leaving(id));
             return remaining.cloned().map(RowRef::Existing).collect();
         }
-        let nodes = self.links.nodes.of(node as usize).iter();
-        let rows = self.links.rows.of(node as usize).iter();
-        let rows = rows.map(|row| RowRef::Existing(self.world.request.rows[*row as usize].id.clone()));
-        nodes.map(|on| self.world.node(*on).name.clone()).chain(rows).collect()
+        let nodes = self.links.nodes.successors(node as usize).iter();
+        let rows = self.links.rows.successors(node as usize).iter();
+        let rows = rows.map(|row| RowRef::Existing(self.index.request.rows[*row as usize].id.clone()));
+        nodes.map(|on| self.index.node(*on).name.clone()).chain(rows).collect()
     }
 
     /// The row from which an undeclared resource was derived. Its references are more complete than the
     /// properties, because only a digest is stored of a secret string that was built from references.
     fn source_row(&self, node: u32) -> Option<&Row> {
-        let node = self.world.node(node);
+        let node = self.index.node(node);
         let is_derived = node.resource.handling.follows.is_some();
-        if is_derived { node.row.map(|row| &self.world.request.rows[row]) } else { None }
+        if is_derived { node.row.map(|row| &self.index.request.rows[row]) } else { None }
     }
 
     /// Whether the plan removes a row. A resource that is derived from its row then loses its dependency on it.
     fn is_leaving(&self, row: &RowId) -> bool {
-        let world = self.world;
-        world.row_index.get(row).is_some_and(|at| {
-            world.row_nodes[*at].is_none() && world.request.rows[*at].is_live() && world.is_removed(*at)
+        let index = self.index;
+        index.row_index.get(row).is_some_and(|at| {
+            index.row_nodes[*at].is_none() && index.request.rows[*at].is_live() && index.is_removed(*at)
         })
     }
 
@@ -90,17 +90,17 @@ impl PlanDraft<'_, '_> {
     /// Whether the row's references equal the declared ones, in any order.
     fn same_references(&self, node: u32, row: &Row) -> bool {
         // A row that moves to another target is compared as it will be after the move.
-        if let Some(at) = self.world.node(node).row.filter(|at| self.world.new_target(*at).is_some()) {
+        if let Some(at) = self.index.node(node).row.filter(|at| self.index.new_target(*at).is_some()) {
             let sorted = |references: Vec<RowRef>| BTreeSet::from_iter(references);
             return sorted(self.references(node)) == sorted(self.references_after_move(at));
         }
-        let rows = self.world.request.rows;
-        let nodes = self.links.nodes.of(node as usize);
-        let others = self.links.rows.of(node as usize);
+        let rows = self.index.request.rows;
+        let nodes = self.links.nodes.successors(node as usize);
+        let others = self.links.rows.successors(node as usize);
         if nodes.len() + others.len() != row.references.len() {
             return false;
         }
-        let declared: Option<Vec<&RowId>> = (nodes.iter().map(|on| self.world.node(*on).row))
+        let declared: Option<Vec<&RowId>> = (nodes.iter().map(|on| self.index.node(*on).row))
             .chain(others.iter().map(|row| Some(*row as usize)))
             .map(|row| row.map(|row| &rows[row].id))
             .collect();

@@ -35,7 +35,10 @@ impl PlanDraft<'_, '_> {
         let mut of_users = BTreeSet::new();
         let mut of_credentials = BTreeSet::new();
         for path in &changed {
-            match (SettingRole::of(path, false), self.renewing_source(case, path, object.sent.at(path))) {
+            match (
+                SettingRole::from_path(path, false),
+                self.renewing_source(case, path, object.sent.at(path)),
+            ) {
                 (SettingRole::SessionName, _) => {}
                 (SettingRole::Credential, Some(source)) => _ = of_credentials.insert(source),
                 (SettingRole::User, Some(source)) if self.has_lease(source) => _ = of_users.insert(source),
@@ -48,7 +51,7 @@ impl PlanDraft<'_, '_> {
     /// Whether a data source hands out temporary users. One that only stores a login may have been given another.
     fn has_lease(&self, source: u32) -> bool {
         let lease =
-            self.world.object_of(source).and_then(|(object, _)| object.echo.at(&Path::of(["lease_id"])));
+            self.index.object_of(source).and_then(|(object, _)| object.echo.at(&Path::of(["lease_id"])));
         lease.map(|lease| lease.comparable()).is_some_and(|lease| !lease.is_null() && lease != "")
     }
 
@@ -65,14 +68,14 @@ impl PlanDraft<'_, '_> {
         else {
             return None;
         };
-        let Referent::Node(source) = self.world.find(case.node.stack, &declared.to) else { return None };
+        let Referent::Node(source) = self.index.find(case.node.stack, &declared.to) else { return None };
         let step = &self.steps
             [self.planned_outcomes[source as usize].filter(|outcome| outcome.settled)?.step.index()];
-        let earlier = self.world.request.rows[self.world.node(source).row?].current.as_ref()?;
+        let earlier = self.index.request.rows[self.index.node(source).row?].current.as_ref()?;
         let has_same_arguments = step.after.as_ref().is_none_or(|arguments| {
             arguments.comparable().is_some_and(|arguments| same(&arguments, &earlier.sent.comparable()))
         });
-        let is_renewed = self.world.node(source).abilities.data_source
+        let is_renewed = self.index.node(source).abilities.data_source
             && (&declared.to, &declared.path, &declared.json)
                 == (&reference.to, &reference.path, &reference.json)
             && step.target.name == earlier.target.name

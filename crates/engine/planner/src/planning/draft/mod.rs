@@ -80,7 +80,7 @@ pub(crate) struct CleanupDraft {
 /// A plan under construction.
 pub(crate) struct PlanDraft<'w, 'a> {
     /// The request, with its declarations matched to rows.
-    pub(crate) world: &'w RequestIndex<'a>,
+    pub(crate) index: &'w RequestIndex<'a>,
     pub(crate) links: &'w Links,
     pub(crate) steps: Vec<Step>,
     pub(crate) bases: Vec<BaseRow>,
@@ -102,13 +102,13 @@ pub(crate) struct PlanDraft<'w, 'a> {
 }
 
 impl<'w, 'a> PlanDraft<'w, 'a> {
-    pub(crate) fn new(world: &'w RequestIndex<'a>, links: &'w Links) -> Self {
+    pub(crate) fn new(index: &'w RequestIndex<'a>, links: &'w Links) -> Self {
         Self {
-            world,
+            index,
             links,
-            steps: Vec::with_capacity(world.nodes.len()),
-            bases: Vec::with_capacity(world.nodes.len()),
-            planned_outcomes: vec![None; world.nodes.len()],
+            steps: Vec::with_capacity(index.nodes.len()),
+            bases: Vec::with_capacity(index.nodes.len()),
+            planned_outcomes: vec![None; index.nodes.len()],
             secrecy_changes: FxHashMap::default(),
             any_goes_first: false,
             resolving: FxHashMap::default(),
@@ -137,11 +137,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         // Consecutive steps of a new row, such as an adoption and its update, share one base.
         let follows = || self.steps.last().is_some_and(|before| before.row == step.row);
         if row.map_or_else(|| !follows(), |row| self.based.insert(row)) {
-            let rows = self.world.request.rows;
+            let rows = self.index.request.rows;
             let stack = row.map_or(&step.stack, |row| &rows[row].stack).clone();
             let label = step.label.clone();
             let row = row.map(|row| (rows[row].id.clone(), rows[row].revision));
-            let beside = if row.is_none() { self.world.rows_labelled(&stack, &label) } else { Vec::new() };
+            let beside = if row.is_none() { self.index.rows_labelled(&stack, &label) } else { Vec::new() };
             self.bases.push(BaseRow { step: id, stack, label, row, beside });
         }
         self.steps.push(step);
@@ -171,8 +171,8 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 
     /// Adds the step of a row that is not in the request, with its base and its type.
     pub(crate) fn push_for_excluded(&mut self, step: Step, row: &Row) {
-        if let Some(rules) = self.world.request.catalog.get(&step.type_name) {
-            self.types.entry(step.type_name.clone()).or_insert_with(|| PinnedType::of(&*rules));
+        if let Some(rules) = self.index.request.catalog.get(&step.type_name) {
+            self.types.entry(step.type_name.clone()).or_insert_with(|| PinnedType::from_rules(&*rules));
         }
         let id = self.next_id();
         self.steps.push(Step { id, ..step });
@@ -190,22 +190,22 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if !self.pinned.insert(kind) {
             return;
         }
-        let entry = self.world.kind(kind);
+        let entry = self.index.kind(kind);
         if let Some(rules) = &entry.rules {
-            self.types.insert(entry.name.clone(), PinnedType::of(&**rules));
+            self.types.insert(entry.name.clone(), PinnedType::from_rules(&**rules));
         }
     }
 
     /// Pins a type by name, for an object in a row. Returns whether the catalog has the type.
     pub(crate) fn pin_name(&mut self, name: &TypeName) -> bool {
-        let Some(kind) = self.world.kind_of(name) else { return false };
+        let Some(kind) = self.index.kind_of(name) else { return false };
         self.pin(kind);
-        self.world.kind(kind).rules.is_some()
+        self.index.kind(kind).rules.is_some()
     }
 
     /// The steps that must have succeeded before a declared resource is touched.
     pub(crate) fn after(&self, node: u32) -> Vec<StepId> {
-        let dependencies = self.links.nodes.of(node as usize);
+        let dependencies = self.links.nodes.successors(node as usize);
         let mut after = Vec::with_capacity(dependencies.len() + 1);
         after.extend(
             dependencies
@@ -214,7 +214,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
                 .map(|planned_outcome| planned_outcome.step),
         );
         if !self.resolving.is_empty() {
-            let row = self.world.node(node).row;
+            let row = self.index.node(node).row;
             after.extend(row.and_then(|row| self.resolving.get(&row)));
         }
         after
@@ -222,11 +222,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 
     /// A step for a declared resource, with every field that follows from the declaration.
     pub(crate) fn step(&self, case: &DeclaredResource<'_, '_>, action: Action) -> Step {
-        let world = self.world;
+        let index = self.index;
         let node = case.node;
         let resource = node.resource;
-        let stack = &world.stack(node.stack).id;
-        let place = if action == Action::NoOp { None } else { declaration_place(world, resource) };
+        let stack = &index.stack(node.stack).id;
+        let place = if action == Action::NoOp { None } else { declaration_place(index, resource) };
         let row = node.name.clone();
         let type_name = resource.type_name.clone();
         let mut step = blank_step(stack, &resource.label, row, type_name, target_of(case), action);
@@ -255,7 +255,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         case: &DeclaredResource<'_, '_>,
         reference: &Ref,
     ) -> Option<PlannedOutcome> {
-        match self.world.find(case.node.stack, &reference.to) {
+        match self.index.find(case.node.stack, &reference.to) {
             Referent::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
         }
@@ -264,8 +264,8 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     /// Whether an earlier step changes a resource that this one depends on, other than its target.
     pub(crate) fn has_pending_dependencies(&self, case: &DeclaredResource<'_, '_>) -> bool {
         let target =
-            case.resource().target.as_ref().map(|name| self.world.find_target(case.node.stack, name));
-        let mut dependencies = self.links.nodes.of(case.index as usize).iter();
+            case.resource().target.as_ref().map(|name| self.index.find_target(case.node.stack, name));
+        let mut dependencies = self.links.nodes.successors(case.index as usize).iter();
         dependencies.any(|on| {
             target != Some(Referent::Node(*on))
                 && self.planned_outcomes[*on as usize].is_some_and(|outcome| !outcome.settled)
@@ -277,7 +277,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let resource = case.resource();
         let mut named =
             resource.dependencies().map(|(on, _)| on).chain(resource.handling.awaited.iter().cloned());
-        named.any(|on| match self.world.find(case.node.stack, &on) {
+        named.any(|on| match self.index.find(case.node.stack, &on) {
             Referent::Node(node) => {
                 self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled)
             }

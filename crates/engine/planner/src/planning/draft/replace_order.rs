@@ -25,7 +25,7 @@ impl PlanDraft<'_, '_> {
         patch: &[PatchOp],
     ) -> bool {
         if object.type_name != case.resource().type_name {
-            return blocks_successor(self.world, case.index as usize, object);
+            return blocks_successor(self.index, case.index as usize, object);
         }
         let handling = &case.resource().handling;
         let is_forced = if is_requested(handling) {
@@ -34,8 +34,8 @@ impl PlanDraft<'_, '_> {
         } else {
             !handling.fixed.is_empty()
         } || self.recreated_parent(case).is_some();
-        let stays = case.node.row.is_none_or(|at| self.world.new_target(at).is_none());
-        if is_forced || stays && self.world.is_target_replaced(case.node.stack, &object.target.name) {
+        let stays = case.node.row.is_none_or(|at| self.index.new_target(at).is_none());
+        if is_forced || stays && self.index.is_target_replaced(case.node.stack, &object.target.name) {
             return true;
         }
         match (&case.capabilities.on_immutable, handling.order) {
@@ -67,19 +67,19 @@ impl PlanDraft<'_, '_> {
     /// The label of a resource's container, if the plan deletes that and then creates it again. The reference to it may
     /// not change, and the change rule would then see no difference.
     pub(crate) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
-        let world = self.world;
+        let index = self.index;
         if !self.any_goes_first {
             return None;
         }
-        let is_recreated = |index: u32| {
-            self.planned_outcomes[index as usize]
+        let is_recreated = |position: u32| {
+            self.planned_outcomes[position as usize]
                 .is_some_and(|outcome| outcome.replaced && outcome.goes_first)
-                && world.kind(world.node(index).kind).capabilities().is_some_and(has_natural_key)
+                && index.kind(index.node(position).kind).capabilities().is_some_and(has_natural_key)
         };
-        let mut dependencies = self.links.nodes.of(case.index as usize).iter().copied();
+        let mut dependencies = self.links.nodes.successors(case.index as usize).iter().copied();
         let parent = dependencies
-            .find(|on| is_recreated(*on) && world.lies_inside(case.node.stack, case.resource(), *on))?;
-        Some(world.node(parent).resource.label.clone())
+            .find(|on| is_recreated(*on) && index.lies_inside(case.node.stack, case.resource(), *on))?;
+        Some(index.node(parent).resource.label.clone())
     }
 
     /// Whether a create-only property refers to a resource whose planned outcome satisfies `is_such`.
@@ -101,13 +101,13 @@ impl PlanDraft<'_, '_> {
             outcome.identity == NativeIdEffect::Renamed
                 && self.steps[outcome.step.index()].target.name == object.target.name
         };
-        let dependencies = self.links.nodes.of(case.index as usize).iter();
+        let dependencies = self.links.nodes.successors(case.index as usize).iter();
         let mut new_names = Vec::new();
         for on in
             dependencies.filter(|on| self.planned_outcomes[**on as usize].as_ref().is_some_and(is_renamed))
         {
-            let node = self.world.node(*on);
-            let kind = self.world.kind(node.kind);
+            let node = self.index.node(*on);
+            let kind = self.index.kind(node.kind);
             let Some((schema, capabilities)) = kind.schema().zip(kind.capabilities()) else { continue };
             let paths = name_paths(schema, capabilities);
             new_names.extend(paths.filter_map(|path| node.resource.properties.at(path)));
@@ -126,19 +126,19 @@ impl PlanDraft<'_, '_> {
     /// Whether the old object is bound to one that is replaced delete-first, while the new object depends on
     /// that replacement, either directly or indirectly. Create-first would then deadlock.
     fn create_first_would_deadlock(&self, case: &DeclaredResource<'_, '_>) -> bool {
-        let held = case.node.row.into_iter().flat_map(|row| rows_bound_to(self.world, row));
+        let held = case.node.row.into_iter().flat_map(|row| rows_bound_to(self.index, row));
         let goes_first = |node: &u32| {
             self.planned_outcomes[*node as usize].is_some_and(|planned_outcome| planned_outcome.goes_first)
         };
         let blocked: FxHashSet<u32> =
-            held.filter_map(|row| self.world.row_nodes[row]).filter(goes_first).collect();
+            held.filter_map(|row| self.index.row_nodes[row]).filter(goes_first).collect();
         if blocked.is_empty() {
             return false;
         }
         let mut seen = FxHashSet::default();
         let mut open = vec![case.index];
         while let Some(node) = open.pop() {
-            open.extend(self.links.nodes.of(node as usize).iter().filter(|on| seen.insert(**on)));
+            open.extend(self.links.nodes.successors(node as usize).iter().filter(|on| seen.insert(**on)));
         }
         !seen.is_disjoint(&blocked)
     }

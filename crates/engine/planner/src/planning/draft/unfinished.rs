@@ -13,13 +13,13 @@ impl PlanDraft<'_, '_> {
     /// Adds a `Resolve` step for every row with an open intent. These steps come first, and each blocks only
     /// its own row's steps and their dependents.
     pub(crate) fn add_resolves(&mut self, policies: &UndeclaredPolicies) {
-        let rows = self.world.request.rows;
+        let rows = self.index.request.rows;
         for (at, row) in rows.iter().enumerate() {
             let Some(intent) = &row.intent else { continue };
-            if self.world.row_stacks[at].is_none() {
+            if self.index.row_stacks[at].is_none() {
                 continue;
             }
-            if self.world.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
+            if self.index.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
                 continue;
             }
             self.pin_name(&intent.type_name);
@@ -31,14 +31,14 @@ impl PlanDraft<'_, '_> {
             step.position = row.position;
             let text =
                 format!("the outcome of an earlier {} of `{}` is not known", effect(intent.kind), row.label);
-            step.cause = Cause::of(text, None);
+            step.cause = Cause::new(text, None);
             let id = self.push(step, Some(at));
             self.resolving.insert(at, id);
             // An unresolved create beside a current object is a replacement. If it took effect, the old object must be
             // cleaned up.
             if let (IntentKind::Create, Some(object)) = (intent.kind, &row.current) {
                 let declared =
-                    self.world.row_nodes[at].map(|node| self.world.node(node).resource.deletion_policy);
+                    self.index.row_nodes[at].map(|node| self.index.node(node).resource.deletion_policy);
                 let policy =
                     policies.for_row(at, stricter(object.deletion_policy, declared.unwrap_or_default()));
                 self.cleanups.push(replaced_before(row, at, object, policy, id));
@@ -48,10 +48,10 @@ impl PlanDraft<'_, '_> {
 
     /// Queues the cleanup of the deposed objects of undeclared rows.
     pub(crate) fn queue_undeclared_cleanups(&mut self, policies: &UndeclaredPolicies) {
-        let rows = self.world.request.rows;
+        let rows = self.index.request.rows;
         for (at, row) in rows.iter().enumerate() {
-            if self.world.row_stacks[at].is_none()
-                || self.world.row_nodes[at].is_some()
+            if self.index.row_stacks[at].is_none()
+                || self.index.row_nodes[at].is_some()
                 || self.is_unrelated_target(at)
             {
                 continue;
@@ -66,17 +66,17 @@ impl PlanDraft<'_, '_> {
                 policy: disposal_policy(stricter(object.deletion_policy, declared)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
-                cause: Cause::of(format!("`{}` was replaced by an earlier operation", row.label), None),
+                cause: Cause::new(format!("`{}` was replaced by an earlier operation", row.label), None),
             }));
         }
     }
 
     /// Whether a row is a shared target that the plan neither declares nor removes. Another operation may be changing it.
     fn is_unrelated_target(&self, at: usize) -> bool {
-        let world = self.world;
-        is_target_stack(&world.request.rows[at].stack)
-            && world.row_nodes[at].is_none()
-            && !world.is_removed(at)
+        let index = self.index;
+        is_target_stack(&index.request.rows[at].stack)
+            && index.row_nodes[at].is_none()
+            && !index.is_removed(at)
     }
 
     /// Queues the cleanup of objects that earlier operations left deposed.
@@ -93,7 +93,7 @@ impl PlanDraft<'_, '_> {
                 policy: disposal_policy(case.policy_for(object)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
-                cause: cause_about(self.world, case.resource(), "was replaced by an earlier operation"),
+                cause: cause_about(self.index, case.resource(), "was replaced by an earlier operation"),
             });
         }
     }
@@ -111,12 +111,12 @@ impl PlanDraft<'_, '_> {
 
     /// Adds a delete before a resource's create, if an unresolved earlier create may have left its object
     /// inside a parent that is replaced delete-first.
-    fn delete_unresolved_child(&mut self, index: u32) {
-        let world = self.world;
-        let node = world.node(index);
+    fn delete_unresolved_child(&mut self, position: u32) {
+        let index = self.index;
+        let node = index.node(position);
         let Some(at) = node.row else { return };
-        let Some(planned_outcome) = self.planned_outcomes[index as usize] else { return };
-        let row = &world.request.rows[at];
+        let Some(planned_outcome) = self.planned_outcomes[position as usize] else { return };
+        let row = &index.request.rows[at];
         let Some(intent) = &row.intent else { return };
         if row.current.is_some() {
             return;
@@ -128,7 +128,7 @@ impl PlanDraft<'_, '_> {
         if !creates || is_kept {
             return;
         }
-        let label = world.row_index.get(named).map_or(&row.label, |at| &world.request.rows[*at].label);
+        let label = index.row_index.get(named).map_or(&row.label, |at| &index.request.rows[*at].label);
         let text = format!("`{}` may have been made in `{label}`, which is replaced", row.label);
         let type_name = intent.type_name.clone();
         let target = intent.target.clone();
@@ -138,18 +138,18 @@ impl PlanDraft<'_, '_> {
         step.before = Some(intent.sent.clone());
         step.after_steps.extend(self.resolving.get(&at));
         step.position = node.position;
-        step.place = declaration_place(world, node.resource);
-        step.cause = Cause::of(text, step.place.clone());
+        step.place = declaration_place(index, node.resource);
+        step.cause = Cause::new(text, step.place.clone());
         self.pin_name(&intent.type_name);
         let deleted = self.push(step, Some(at));
         self.steps[planned_outcome.step.index()].after_steps.push(deleted);
-        self.planned_outcomes[index as usize] =
+        self.planned_outcomes[position as usize] =
             Some(PlannedOutcome { goes_first: true, replaced: true, ..planned_outcome });
     }
 
     /// Whether a row's object is certainly replaced delete-first.
     fn goes_first(&self, row: &RowId) -> bool {
-        let node = self.world.row_index.get(row).and_then(|at| self.world.row_nodes[*at]);
+        let node = self.index.row_index.get(row).and_then(|at| self.index.row_nodes[*at]);
         let planned_outcome = node.and_then(|node| self.planned_outcomes[node as usize]);
         planned_outcome.is_some_and(|planned_outcome| planned_outcome.goes_first && planned_outcome.replaced)
     }
@@ -173,7 +173,7 @@ fn replaced_before(
         policy: disposal_policy(policy),
         when: Condition::Replaced(resolve),
         before: Some(object.sent.clone()),
-        cause: Cause::of(text, None),
+        cause: Cause::new(text, None),
     }
 }
 

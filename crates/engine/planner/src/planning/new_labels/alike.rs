@@ -124,7 +124,7 @@ impl RequestIndex<'_> {
             let others = [GENERATION, ROTATION].map(Arc::from).into();
             return literals(&resource.properties, &others) == literals(&object.sent, &others);
         }
-        Comparison { world: self, node: pair.node, row }.equals(
+        Comparison { index: self, node: pair.node, row }.equals(
             &Path::root(),
             &resource.properties,
             &object.sent,
@@ -148,7 +148,7 @@ fn group_key<'a>(
 
 /// Compares a declaration with the properties that were sent for a row.
 struct Comparison<'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     node: usize,
     row: &'w Row,
 }
@@ -157,7 +157,7 @@ impl Comparison<'_, '_> {
     fn equals(&self, path: &Path, declared: &Expr, sent: &Stored) -> bool {
         let digest = if let Stored::Leaf(leaf) = sent { leaf.digest() } else { None };
         match (self.value(path, declared), digest) {
-            (Some(value), Some(digest)) => return digest == digest_of(self.world.request.key, &value),
+            (Some(value), Some(digest)) => return digest == digest_of(self.index.request.key, &value),
             (Some(value), None) if same(&value, &sent.comparable()) => return true,
             // A map may be declared as one secret, and have been sent as several, as by an import.
             (Some(value), None) if matches!(declared, Expr::Leaf(_)) => {
@@ -183,7 +183,7 @@ impl Comparison<'_, '_> {
             if let ExprLeaf::Secret(secret) = leaf {
                 return Ok(Some(Stored::Plain(secret.expose().clone())));
             }
-            match self.world.declared(self.node, &base.join(path)) {
+            match self.index.declared(self.node, &base.join(path)) {
                 MatchValue::Known(value) => Ok(Some(Stored::Plain(value))),
                 MatchValue::New | MatchValue::Hidden => Err(()),
             }
@@ -193,9 +193,9 @@ impl Comparison<'_, '_> {
 
     /// Whether a secret that cannot be compared is kept, or comes from resources that the row refers to.
     fn has_same_sources(&self, declared: &Expr, sent: &Stored) -> bool {
-        let stack = self.world.nodes[self.node].stack;
+        let stack = self.index.nodes[self.node].stack;
         let is_source = |reference: &Ref| {
-            let source = self.world.row_of(self.world.find(stack, &reference.to));
+            let source = self.index.row_of(self.index.find(stack, &reference.to));
             source.is_some_and(|source| match sent {
                 Stored::Leaf(StoredLeaf::Held { row, .. }) => *row == source.id,
                 _ => self.row.references.contains(&source.id),

@@ -50,22 +50,22 @@ struct Fit {
 
 /// See [`crate::decide_new_labels`].
 pub(crate) fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
-    let world = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
-    let mut aliases = vec![None; world.nodes.len()];
+    let index = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
+    let mut aliases = vec![None; index.nodes.len()];
     let mut moved_secrets = BTreeMap::new();
-    for &Pair { node, row } in world.new_labels.moved.keys() {
-        let kind = world.object_kind(row);
-        if world.nodes[node].row != Some(row) || kind == ObjectKind::Named {
+    for &Pair { node, row } in index.new_labels.moved.keys() {
+        let kind = index.object_kind(row);
+        if index.nodes[node].row != Some(row) || kind == ObjectKind::Named {
             continue;
         }
-        aliases[node] = Some(world.full_alias(row).as_str().into());
+        aliases[node] = Some(index.full_alias(row).as_str().into());
         let old = &request.rows[row];
-        if kind.has_secret() && old.label != world.nodes[node].resource.label {
-            moved_secrets.insert(old.id.clone(), world.doubt_error(node, &[(row, Evidence::UsedElsewhere)]));
+        if kind.has_secret() && old.label != index.nodes[node].resource.label {
+            moved_secrets.insert(old.id.clone(), index.doubt_error(node, &[(row, Evidence::UsedElsewhere)]));
         }
     }
     let mut found = Diagnostics::default();
-    world.report_new_labels(&mut found);
+    index.report_new_labels(&mut found);
     LabelDecisions { aliases, doubts: found.errors().cloned().collect(), moved_secrets }
 }
 

@@ -46,24 +46,24 @@ pub(super) struct Users {
 }
 
 impl Users {
-    pub(super) fn new(world: &RequestIndex<'_>) -> Self {
-        let rows = world.request.rows;
+    pub(super) fn new(index: &RequestIndex<'_>) -> Self {
+        let rows = index.request.rows;
         let mut of_rows = vec![Vec::new(); rows.len()];
         for (user, row) in rows.iter().enumerate() {
-            if !row.is_live() || !world.is_in_source_stack(user) {
+            if !row.is_live() || !index.is_in_source_stack(user) {
                 continue;
             }
-            for &used in row.references.iter().filter_map(|id| world.row_index.get(id)) {
+            for &used in row.references.iter().filter_map(|id| index.row_index.get(id)) {
                 if is_certain_user(row, &rows[used]) || has_digest(row) {
                     of_rows[used].push(user);
                 }
             }
         }
-        let mut of_nodes = vec![BTreeMap::<usize, Vec<Path>>::new(); world.nodes.len()];
-        for (user, node) in world.nodes.iter().enumerate() {
+        let mut of_nodes = vec![BTreeMap::<usize, Vec<Path>>::new(); index.nodes.len()];
+        for (user, node) in index.nodes.iter().enumerate() {
             node.resource.properties.for_each_leaf(&mut |path, leaf| {
                 for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
-                    if let Referent::Node(used) = world.find(node.stack, &reference.to) {
+                    if let Referent::Node(used) = index.find(node.stack, &reference.to) {
                         of_nodes[used as usize].entry(user).or_default().push(path.clone());
                     }
                 });
@@ -72,41 +72,41 @@ impl Users {
         Self { of_rows, of_nodes }
     }
 
-    pub(super) fn evidence(&self, world: &RequestIndex<'_>, pair: Pair) -> Evidence {
-        let present = self.of_node(world, pair.node);
-        let source = &world.request.rows[pair.row];
-        let has_secret = world.object_kind(pair.row).has_secret();
+    pub(super) fn evidence(&self, index: &RequestIndex<'_>, pair: Pair) -> Evidence {
+        let present = self.of_node(index, pair.node);
+        let source = &index.request.rows[pair.row];
+        let has_secret = index.object_kind(pair.row).has_secret();
         let mut deleted = None;
         let mut loses_certain_user = false;
         let mut has_follower = false;
-        for row in self.of_row(world, pair.row) {
-            let Some(node) = world.row_nodes[row] else {
-                if !is_deleted(world, row) {
+        for row in self.of_row(index, pair.row) {
+            let Some(node) = index.row_nodes[row] else {
+                if !is_deleted(index, row) {
                     return Evidence::UserStaysBehind(row);
                 }
                 deleted = Some(row);
-                loses_certain_user |= is_certain_user(&world.request.rows[row], source);
+                loses_certain_user |= is_certain_user(&index.request.rows[row], source);
                 continue;
             };
             let user = Pair { node: node as usize, row };
             if !present.contains(&user.node) {
-                if only_waits(world, user, pair) {
+                if only_waits(index, user, pair) {
                     continue;
                 }
                 return Evidence::UserStaysBehind(row);
             }
-            let is_unchanged = || self.keeps_binding(world, user, pair) && !is_renamed(world, user);
+            let is_unchanged = || self.keeps_binding(index, user, pair) && !is_renamed(index, user);
             if has_secret && !is_unchanged() {
                 return Evidence::UserChanges(row);
             }
             has_follower = true;
         }
-        if has_secret && let Some(row) = self.with_changed_text(world, pair) {
+        if has_secret && let Some(row) = self.with_changed_text(index, pair) {
             return Evidence::TextChanges(row);
         }
-        let lifts_safeguard = has_new_label(world, pair)
-            && !world.is_generator(pair.row)
-            && world.would_lift_safeguard(pair.node, pair.row);
+        let lifts_safeguard = has_new_label(index, pair)
+            && !index.is_generator(pair.row)
+            && index.would_lift_safeguard(pair.node, pair.row);
         match (deleted, has_follower) {
             (Some(_), false) if loses_certain_user => Evidence::UsersDeleted,
             (_, false) => Evidence::NoUsers,
@@ -117,38 +117,38 @@ impl Users {
     }
 
     /// Whether a user of the row has the new label in its place, or equals a new resource that has.
-    pub(super) fn is_any_shared(&self, world: &RequestIndex<'_>, pair: Pair) -> bool {
-        let present = self.of_node(world, pair.node);
-        self.of_row(world, pair.row).into_iter().any(|row| match world.row_nodes[row] {
+    pub(super) fn is_any_shared(&self, index: &RequestIndex<'_>, pair: Pair) -> bool {
+        let present = self.of_node(index, pair.node);
+        self.of_row(index, pair.row).into_iter().any(|row| match index.row_nodes[row] {
             Some(node) => {
                 let user = Pair { node: node as usize, row };
-                present.contains(&user.node) && self.keeps_binding(world, user, pair)
+                present.contains(&user.node) && self.keeps_binding(index, user, pair)
             }
-            None => present.iter().any(|&node| world.is_new(node) && world.is_equal(Pair { node, row })),
+            None => present.iter().any(|&node| index.is_new(node) && index.is_equal(Pair { node, row })),
         })
     }
 
-    fn of_row(&self, world: &RequestIndex<'_>, row: usize) -> BTreeSet<usize> {
+    fn of_row(&self, index: &RequestIndex<'_>, row: usize) -> BTreeSet<usize> {
         let is_data_source = |row: usize| {
-            let rules = world.request.catalog.get(&world.request.rows[row].type_name);
+            let rules = index.request.catalog.get(&index.request.rows[row].type_name);
             rules.is_some_and(|rules| rules.abilities().data_source)
         };
         through_data_sources(row, |row| self.of_rows[row].clone(), is_data_source)
     }
 
-    fn of_node(&self, world: &RequestIndex<'_>, node: usize) -> BTreeSet<usize> {
+    fn of_node(&self, index: &RequestIndex<'_>, node: usize) -> BTreeSet<usize> {
         let direct = |node: usize| self.of_nodes[node].keys().copied().collect();
-        through_data_sources(node, direct, |node| world.nodes[node].abilities.data_source)
+        through_data_sources(node, direct, |node| index.nodes[node].abilities.data_source)
     }
 
     /// The row of a user that has the new label inside a text or beside a secret name, if it was not sent that text with
     /// the old value, or that name.
-    fn with_changed_text(&self, world: &RequestIndex<'_>, pair: Pair) -> Option<usize> {
+    fn with_changed_text(&self, index: &RequestIndex<'_>, pair: Pair) -> Option<usize> {
         self.of_nodes[pair.node].iter().find_map(|(&node, paths)| {
-            let row = world.nodes[node].row.filter(|row| self.of_rows[pair.row].contains(row))?;
-            let sent = &world.request.rows[row].current.as_ref()?.sent;
+            let row = index.nodes[node].row.filter(|row| self.of_rows[pair.row].contains(row))?;
+            let sent = &index.request.rows[row].current.as_ref()?.sent;
             let is_text = |path: &&Path| {
-                let value = world.nodes[node].resource.properties.at(path);
+                let value = index.nodes[node].resource.properties.at(path);
                 matches!(value, Some(Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
             };
             let mut texts: Vec<Path> = paths.iter().filter(is_text).cloned().collect();
@@ -156,18 +156,18 @@ impl Users {
             if texts.is_empty() {
                 return None;
             }
-            let planned = from_state(world, node)?;
+            let planned = from_state(index, node)?;
             texts.iter().any(|path| !was_sent(&planned, sent, path)).then_some(row)
         })
     }
 
     /// Whether a user refers to the new label in a property that had the row's value.
-    fn keeps_binding(&self, world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
+    fn keeps_binding(&self, index: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
         // Behind a data source, or before a create has succeeded, there is no property to compare.
         let Some(paths) = self.of_nodes[pair.node].get(&user.node) else { return true };
-        let Some(object) = &world.request.rows[user.row].current else { return true };
-        let declared = &world.nodes[user.node].resource.properties;
-        let source = &world.request.rows[pair.row];
+        let Some(object) = &index.request.rows[user.row].current else { return true };
+        let declared = &index.nodes[user.node].resource.properties;
+        let source = &index.request.rows[pair.row];
         paths.iter().any(|path| was_bound(declared, &object.sent, path.segments(), source))
     }
 }
@@ -250,22 +250,22 @@ fn has_same_strings(declared: &Expr, sent: &Stored, counts: fn(&str) -> bool) ->
     })
 }
 
-fn is_deleted(world: &RequestIndex<'_>, row: usize) -> bool {
-    let object = world.request.rows[row].current.as_ref();
-    world.is_claimable(row) && object.is_none_or(|object| object.deletion_policy != DeletionPolicy::Retain)
+fn is_deleted(index: &RequestIndex<'_>, row: usize) -> bool {
+    let object = index.request.rows[row].current.as_ref();
+    index.is_claimable(row) && object.is_none_or(|object| object.deletion_policy != DeletionPolicy::Retain)
 }
 
 /// Whether a user gives its object another name, and no alias says that it is the same.
-fn is_renamed(world: &RequestIndex<'_>, user: Pair) -> bool {
-    let declared = &world.nodes[user.node].resource.properties;
-    let object = world.request.rows[user.row].current.as_ref();
-    let node = &world.nodes[user.node];
+fn is_renamed(index: &RequestIndex<'_>, user: Pair) -> bool {
+    let declared = &index.nodes[user.node].resource.properties;
+    let object = index.request.rows[user.row].current.as_ref();
+    let node = &index.nodes[user.node];
     let is_group = group::is_group(&node.resource.type_name, node.abilities);
     let has_other_owner = object.is_some_and(|object| {
         !has_same_strings(declared, &object.sent, names_owner)
             || is_group && !has_same_inputs(declared, &object.sent)
     });
-    (has_other_owner || world.names_another_object(user.node, user.row)) && !world.has_aliased_row(user.node)
+    (has_other_owner || index.names_another_object(user.node, user.row)) && !index.has_aliased_row(user.node)
 }
 
 /// Whether no literal string among a module's inputs has changed. Any of them may name an account.
@@ -275,8 +275,8 @@ fn has_same_inputs(declared: &Expr, sent: &Stored) -> bool {
     })
 }
 
-fn has_new_label(world: &RequestIndex<'_>, pair: Pair) -> bool {
-    world.nodes[pair.node].resource.label != world.request.rows[pair.row].label
+fn has_new_label(index: &RequestIndex<'_>, pair: Pair) -> bool {
+    index.nodes[pair.node].resource.label != index.request.rows[pair.row].label
 }
 
 /// Whether a row that refers to `source` is known to have more than an explicit dependency on it.
@@ -294,10 +294,10 @@ fn has_digest(user: &Row) -> bool {
 }
 
 /// Whether a resource only has an explicit dependency on a pair. The row of a template's resource does not record that.
-fn only_waits(world: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
-    let rows = world.request.rows;
-    let node = &world.nodes[user.node];
-    let mut awaited = node.resource.dependencies().map(|(on, _)| world.find(node.stack, &on));
+fn only_waits(index: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
+    let rows = index.request.rows;
+    let node = &index.nodes[user.node];
+    let mut awaited = node.resource.dependencies().map(|(on, _)| index.find(node.stack, &on));
     awaited.any(|found| matches!(found, Referent::Node(on) if on as usize == pair.node))
         && !has_value_of(&rows[user.row], &rows[pair.row])
 }

@@ -51,7 +51,7 @@ impl RemovalPlanner<'_, '_, '_> {
                 step.after_steps.extend(steps[*on]);
             }
             // A step cannot be in an earlier wave of its stack than a step that it waits for.
-            if let Some(stack) = self.world.row_stacks[row] {
+            if let Some(stack) = self.index.row_stacks[row] {
                 if behind.contains(&stack) {
                     step.wave = step.wave.max(CLEANUPS);
                 }
@@ -72,7 +72,7 @@ impl RemovalPlanner<'_, '_, '_> {
             .rev()
             .map(|cleanup| Removal::Object(Box::new(cleanup)));
         let rows = going.into_iter().map(Removal::Row);
-        if self.world.request.kind == OperationKind::Delete {
+        if self.index.request.kind == OperationKind::Delete {
             objects.chain(rows).collect()
         } else {
             rows.chain(objects).collect()
@@ -84,8 +84,8 @@ impl RemovalPlanner<'_, '_, '_> {
         let mut before = vec![Vec::new(); removals.len()];
         let through = self.order_by_references(removals, &mut before);
         self.order_by_dependents(removals, &mut before);
-        order_by_sent_ids(removals, self.world.request.rows, &mut before);
-        order_by_targets(removals, self.world.request.rows, &mut before);
+        order_by_sent_ids(removals, self.index.request.rows, &mut before);
+        order_by_targets(removals, self.index.request.rows, &mut before);
         order_by_attachments(&through, &mut before);
         before
     }
@@ -96,16 +96,16 @@ impl RemovalPlanner<'_, '_, '_> {
     /// Returns the `attachesTo` edges separately, as pairs of a removal and one that should precede it.
     fn order_by_references(&self, removals: &[Removal], before: &mut [Vec<usize>]) -> Vec<(usize, usize)> {
         let mut reached = Vec::new();
-        let rows = self.world.request.rows;
+        let rows = self.index.request.rows;
         let mut of_row: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
         for (at, one) in removals.iter().enumerate() {
             of_row.entry(one.row()).or_default().push(at);
         }
         for (at, one) in removals.iter().enumerate() {
             let Removal::Row(referrer) = one else { continue };
-            let named = rows[*referrer].references.iter().filter_map(|id| self.world.row_index.get(id));
+            let named = rows[*referrer].references.iter().filter_map(|id| self.index.row_index.get(id));
             let others = named.filter(|row| *row != referrer).filter_map(|row| of_row.get(row)).flatten();
-            let through = reached_through(self.world, *referrer);
+            let through = reached_through(self.index, *referrer);
             let mut sent = None;
             for other in others {
                 if matches!(removals[*other], Removal::Row(row) if through.contains(&row)) {
@@ -144,7 +144,7 @@ impl RemovalPlanner<'_, '_, '_> {
         }
         let dependents = self.draft.links.nodes.reversed();
         for (at, one) in removals.iter().enumerate() {
-            let nodes = node(one).map_or(&[][..], |node| dependents.of(node as usize));
+            let nodes = node(one).map_or(&[][..], |node| dependents.successors(node as usize));
             before[at].extend(nodes.iter().filter_map(|node| of_node.get(node)).flatten());
         }
     }

@@ -13,17 +13,17 @@ impl RemovalPlanner<'_, '_, '_> {
     /// Returns the steps that each row's removal must wait for: the user for which a row is retained may not leave before that is
     /// recorded, since the next plan would no longer see the reason.
     pub(super) fn record_gained_policies(&mut self) -> FxHashMap<usize, Vec<StepId>> {
-        let world = self.world;
+        let index = self.index;
         let mut records: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
         for at in self.policies.rows() {
-            let row = &world.request.rows[at];
+            let row = &index.request.rows[at];
             let Some(object) = &row.current else { continue };
             if row.intent.is_some() {
                 continue;
             }
             let policy = self.policies.for_row(at, object.deletion_policy);
-            let exists = !matches!(world.seen[at], ReadResult::Gone)
-                && !world.abilities(&object.type_name).data_source;
+            let exists = !matches!(index.seen[at], ReadResult::Gone)
+                && !index.abilities(&object.type_name).data_source;
             if exists && policy != object.deletion_policy {
                 self.draft.pin_name(&object.type_name);
                 let record = self.draft.push(policy_record(row, object, policy), Some(at));
@@ -34,7 +34,7 @@ impl RemovalPlanner<'_, '_, '_> {
             }
         }
 
-        for (row, policy) in world.request.desired.stacks.iter().flat_map(|stack| &stack.gained.excluded) {
+        for (row, policy) in index.request.desired.stacks.iter().flat_map(|stack| &stack.gained.excluded) {
             let Some(object) = &row.current else { continue };
             self.draft.push_for_excluded(policy_record(row, object, *policy), row);
         }
@@ -54,6 +54,6 @@ fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
     step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
     step.metadata.clone_from(row.declared_metadata());
     step.position = row.position;
-    step.cause = Cause::of(format!("the deletion policy of `{label}` changed"), None);
+    step.cause = Cause::new(format!("the deletion policy of `{label}` changed"), None);
     step
 }

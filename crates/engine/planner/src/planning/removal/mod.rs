@@ -24,14 +24,14 @@ pub(super) fn plan_removals(
     policies: &UndeclaredPolicies,
     found: &mut Diagnostics,
 ) {
-    let mut planner = RemovalPlanner { world: draft.world, draft, policies, found };
+    let mut planner = RemovalPlanner { index: draft.index, draft, policies, found };
     let records = planner.record_gained_policies();
     planner.add_removals(&records);
 }
 
 /// Adds the steps that remove rows and objects to a draft.
 struct RemovalPlanner<'p, 'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     draft: &'p mut PlanDraft<'w, 'a>,
     policies: &'p UndeclaredPolicies,
     found: &'p mut Diagnostics,
@@ -40,15 +40,15 @@ struct RemovalPlanner<'p, 'w, 'a> {
 impl RemovalPlanner<'_, '_, '_> {
     /// The rows to remove, in reverse order of declaration.
     fn removal_order(&self) -> Vec<usize> {
-        let world = self.world;
-        let rows = world.request.rows;
+        let index = self.index;
+        let rows = index.request.rows;
         let mut going: Vec<usize> = (0..rows.len())
-            .filter(|at| world.row_nodes[*at].is_none())
-            .filter(|at| world.row_stacks[*at].is_some() && world.is_removed(*at))
+            .filter(|at| index.row_nodes[*at].is_none())
+            .filter(|at| index.row_stacks[*at].is_some() && index.is_removed(*at))
             .filter(|at| rows[*at].current.is_some() || rows[*at].intent.is_some())
             .collect();
         let key =
-            |at: usize| (world.row_stacks[at], rows[at].position, &rows[at].type_name, &rows[at].label, at);
+            |at: usize| (index.row_stacks[at], rows[at].position, &rows[at].type_name, &rows[at].label, at);
         going.sort_by(|left, right| key(*right).cmp(&key(*left)));
         going
     }
@@ -56,18 +56,18 @@ impl RemovalPlanner<'_, '_, '_> {
     /// For each of these rows, the steps of declared resources in other stacks that referred to it. The row's
     /// objects are deleted after those steps. Within a stack, the waves give this order.
     fn cross_stack_referrers(&self, rows: impl Iterator<Item = usize>) -> FxHashMap<usize, Vec<StepId>> {
-        let world = self.world;
-        let going: FxHashMap<_, _> = rows.map(|at| (&world.request.rows[at].id, at)).collect();
+        let index = self.index;
+        let going: FxHashMap<_, _> = rows.map(|at| (&index.request.rows[at].id, at)).collect();
         let mut freed: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
         if going.is_empty() {
             return freed;
         }
-        for (node, planned_outcome) in world.nodes.iter().zip(&self.draft.planned_outcomes) {
+        for (node, planned_outcome) in index.nodes.iter().zip(&self.draft.planned_outcomes) {
             let Some(row) = node.row else { continue };
             let Some(planned_outcome) = planned_outcome else { continue };
-            let references = &world.request.rows[row].references;
+            let references = &index.request.rows[row].references;
             for at in references.iter().filter_map(|id| going.get(id)) {
-                if world.row_stacks[*at] != Some(node.stack) {
+                if index.row_stacks[*at] != Some(node.stack) {
                     freed.entry(*at).or_default().push(planned_outcome.step);
                 }
             }
@@ -77,17 +77,17 @@ impl RemovalPlanner<'_, '_, '_> {
 
     /// The step that removes one row; `None` if the row is protected or stays.
     fn removal(&mut self, at: usize) -> Option<Step> {
-        let row = &self.world.request.rows[at];
-        let seen = self.world.seen[at];
+        let row = &self.index.request.rows[at];
+        let seen = self.index.seen[at];
         // A reaped target has stayed unreachable, so no call is made to it.
-        if let Some(target) = row.target().filter(|target| self.world.is_reaped_target(target)) {
+        if let Some(target) = row.target().filter(|target| self.index.is_reaped_target(target)) {
             let why = format!("is at the reaped target `{target}`: if it is still there, it stays");
             return Some(self.forget(row, &row.type_name, DeletionPolicy::Retain, &why));
         }
         let Some(object) = &row.current else {
             return row.intent.as_ref().and_then(|intent| self.remove_unresolved(at, row, intent));
         };
-        if self.world.abilities(&object.type_name).data_source {
+        if self.index.abilities(&object.type_name).data_source {
             return Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is a data source"));
         }
         if matches!(seen, ReadResult::Gone) {
@@ -107,8 +107,8 @@ impl RemovalPlanner<'_, '_, '_> {
     /// because only the state has its value.
     fn retain(&mut self, at: usize, row: &Row, object: &Object) -> Option<Step> {
         let label = &row.label;
-        let stays = is_generator(&object.type_name) && !self.world.request.released.contains(&row.id);
-        let user = self.policies.user_of(at).map(|user| &self.world.request.rows[user].label);
+        let stays = is_generator(&object.type_name) && !self.index.request.released.contains(&row.id);
+        let user = self.policies.user_of(at).map(|user| &self.index.request.rows[user].label);
         let why = user.map_or_else(
             || "is retained".to_owned(),
             |user| format!("is kept, because `{user}` stays and uses it"),
@@ -138,7 +138,7 @@ impl RemovalPlanner<'_, '_, '_> {
             self.found.push(Diagnostic::warning(ErrorCode::UnknownType, path.clone(), text));
         }
         let readable = self.readable(&object.type_name);
-        let observed = match self.world.seen[at] {
+        let observed = match self.index.seen[at] {
             ReadResult::Present(properties) if readable => Some(properties),
             ReadResult::Failed(message) => {
                 let text =
@@ -155,8 +155,8 @@ impl RemovalPlanner<'_, '_, '_> {
         if row.intent.is_some() {
             step.patch = Patch::AtRuntime;
         } else {
-            let plans = self.world.abilities(&object.type_name).plans;
-            let ignored = crate::IgnoredChanges::of(row.declared_metadata());
+            let plans = self.index.abilities(&object.type_name).plans;
+            let ignored = crate::IgnoredChanges::from_metadata(row.declared_metadata());
             step.guard = Guard::Unchanged {
                 native_id: object.native_id.clone(),
                 generation: row.generation,
@@ -210,27 +210,27 @@ impl RemovalPlanner<'_, '_, '_> {
         let type_name = type_name.clone();
         let target = target.clone();
         let mut step = blank_step(&row.stack, &row.label, row_ref(row), type_name, target, action);
-        step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { DELETES };
+        step.wave = if self.index.request.kind == OperationKind::Delete { 0 } else { DELETES };
         step.position = row.position;
         step
     }
 
     /// Whether the request is a destroy that names this row.
     fn is_destroyed(&self, row: &Row) -> bool {
-        self.world.request.kind == OperationKind::Delete && self.world.request.going.contains(&row.id)
+        self.index.request.kind == OperationKind::Delete && self.index.request.going.contains(&row.id)
     }
 
     /// The explanation of why a row is removed.
     fn removal_cause(&self, row: &Row) -> Cause {
-        let text = match self.world.request.kind {
+        let text = match self.index.request.kind {
             _ if self.is_destroyed(row) => format!("`{}` is destroyed", row.label),
             OperationKind::Delete => "the stack is deleted".to_owned(),
-            _ if self.world.request.going.contains(&row.id) => {
+            _ if self.index.request.going.contains(&row.id) => {
                 format!("`{}` refers to what goes", row.label)
             }
             OperationKind::Create | OperationKind::Update => format!("`{}` is no longer declared", row.label),
         };
-        Cause::of(text, None)
+        Cause::new(text, None)
     }
 
     /// Reports that a protected row would have to be deleted.
@@ -244,14 +244,14 @@ impl RemovalPlanner<'_, '_, '_> {
 
     /// Whether the objects of a type can be read.
     fn readable(&self, type_name: &TypeName) -> bool {
-        let kind = self.world.kind_of(type_name);
-        kind.and_then(|kind| self.world.kind(kind).capabilities())
+        let kind = self.index.kind_of(type_name);
+        kind.and_then(|kind| self.index.kind(kind).capabilities())
             .is_some_and(|capabilities| capabilities.read)
     }
 
     /// The step that deletes a deposed object. Such steps run last.
     fn cleanup(&mut self, cleanup: CleanupDraft) -> Step {
-        let row = &self.world.request.rows[cleanup.row];
+        let row = &self.index.request.rows[cleanup.row];
         self.draft.pin_name(&cleanup.type_name);
         let action = Action::Cleanup { native_id: cleanup.native_id };
         let mut step =
@@ -263,12 +263,12 @@ impl RemovalPlanner<'_, '_, '_> {
         step.when = cleanup.when;
         step.before = cleanup.before;
         // A reaped target has stayed unreachable, so its object is left alone.
-        let is_reaped_target = self.world.is_reaped_target(&step.target.name);
+        let is_reaped_target = self.index.is_reaped_target(&step.target.name);
         step.deletion_policy = if is_reaped_target { DeletionPolicy::Retain } else { cleanup.policy };
-        step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };
-        step.position = cleanup.node.map_or(row.position, |node| self.world.node(node).position);
+        step.wave = if self.index.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };
+        step.position = cleanup.node.map_or(row.position, |node| self.index.node(node).position);
         step.place =
-            cleanup.node.and_then(|node| declaration_place(self.world, self.world.node(node).resource));
+            cleanup.node.and_then(|node| declaration_place(self.index, self.index.node(node).resource));
         step.cause = cleanup.cause;
         step
     }

@@ -48,7 +48,7 @@ impl Resolver<'_, '_> {
             Ok(Some(value)) => Ok(self.computed_value(value, is_secret, path)),
             // The result depends on secret operands, so it is planned as a digest.
             Ok(None) => {
-                formula.digest(self.world.request.key, &values, &digests).map_err(failed).map(|digest| {
+                formula.digest(self.index.request.key, &values, &digests).map_err(failed).map(|digest| {
                     let digest = self.stated_digest(formula, parts, digest).unwrap_or(digest);
                     self.note_source(digest, || self.formula_pieces(formula, parts, &values));
                     Planned::Leaf(PlannedLeaf::Secret(digest))
@@ -57,7 +57,7 @@ impl Resolver<'_, '_> {
         };
         planned.unwrap_or_else(|message| {
             let full = self.resource.properties_path.join(path);
-            let place = self.world.request.desired.source_map.place(&full);
+            let place = self.index.request.desired.source_map.place(&full);
             self.found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place));
             // Unknown, so that a provider is not asked about a value that nobody declared.
             Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: is_hidden })
@@ -82,7 +82,7 @@ impl Resolver<'_, '_> {
         if is_stored {
             return None;
         }
-        Some(digest_of(self.world.request.key, &formula.evaluate(&operands).ok()??))
+        Some(digest_of(self.index.request.key, &formula.evaluate(&operands).ok()??))
     }
 
     /// A formula's result, as a digest if an operand or the property at `path` is secret.
@@ -101,7 +101,7 @@ impl Resolver<'_, '_> {
         for part in parts {
             let value = match part {
                 Part::Text(text) => RefValue::Value(Json::from(&**text)),
-                Part::Secret(secret) => RefValue::Secret(digest_of(self.world.request.key, secret.expose())),
+                Part::Secret(secret) => RefValue::Secret(digest_of(self.index.request.key, secret.expose())),
                 Part::Ref(reference) => {
                     found.is_secret |= reference.visibility == Visibility::Opaque;
                     self.known(reference).or_else(|| self.null_output(reference))
@@ -128,18 +128,18 @@ impl Resolver<'_, '_> {
 
     /// Whether a reference without a known value will have none when the plan runs either.
     pub(super) fn is_missing(&self, reference: &Ref) -> bool {
-        if is_never_reported(self.world, self.stack, reference) {
+        if is_never_reported(self.index, self.stack, reference) {
             return true;
         }
         let Some(path) = property(reference) else { return false };
-        let (there, read) = match self.world.find(self.stack, &reference.to) {
+        let (there, read) = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)
                     || matches!(self.foresee(node, reference), Prediction::Unchanged);
                 let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
-                (if stays { self.world.object_of(node) } else { None }, read)
+                (if stays { self.index.object_of(node) } else { None }, read)
             }
-            Referent::Row(row) => (self.world.row_object(row), None),
+            Referent::Row(row) => (self.index.row_object(row), None),
             Referent::Nothing | Referent::Several => return false,
         };
         let segments = path.segments();

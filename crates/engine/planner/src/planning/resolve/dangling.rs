@@ -44,24 +44,24 @@ struct Unreported<'a> {
 
 impl<'a> Unreported<'a> {
     /// The content that a reference asks about, if the resource gives it in the secret property of its type.
-    fn find(world: &'a RequestIndex<'_>, stack: usize, reference: &Ref) -> Option<Self> {
+    fn find(index: &'a RequestIndex<'_>, stack: usize, reference: &Ref) -> Option<Self> {
         let asked = property(reference)?;
         let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
-            let content = world.request.hints.contents(type_name).iter().find(|content| {
+            let content = index.request.hints.contents(type_name).iter().find(|content| {
                 content.revealing_keys().any(|key| asked == Path::of([key.as_str()]))
                     && content.secret_path().is_some_and(|secret| is_given(&secret))
             })?;
             Some(Unreported { type_name, content })
         };
-        match world.find(stack, &reference.to) {
+        match index.find(stack, &reference.to) {
             Referent::Node(node) => {
-                let resource = world.node(node).resource;
+                let resource = index.node(node).resource;
                 find(&resource.type_name, &|secret| {
                     resource.properties.at(secret).is_some_and(|value| value.as_plain() != Some(&Json::Null))
                 })
             }
             Referent::Row(row) => {
-                let (object, _) = world.row_object(row)?;
+                let (object, _) = index.row_object(row)?;
                 find(&object.type_name, &|secret| matches!(object.sent.at(secret), Some(Stored::Leaf(_))))
             }
             Referent::Nothing | Referent::Several => None,
@@ -83,8 +83,8 @@ impl<'a> Unreported<'a> {
 }
 
 /// Whether a reference asks for a content that is given in its secret spelling, or for its size or checksum.
-pub(crate) fn is_never_reported(world: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
-    Unreported::find(world, stack, reference).is_some()
+pub(crate) fn is_never_reported(index: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
+    Unreported::find(index, stack, reference).is_some()
 }
 
 impl Resolver<'_, '_> {
@@ -93,7 +93,7 @@ impl Resolver<'_, '_> {
         let known = self.known(reference);
         // A response leaves out secret members.
         let counts = |gap: &Gap| reference.visibility == Visibility::Clear || matches!(gap, Gap::Element(_));
-        let explanation = match Unreported::find(self.world, self.stack, reference) {
+        let explanation = match Unreported::find(self.index, self.stack, reference) {
             Some(unreported) => Some(unreported.explain()),
             None if matches!(known, RefValue::Value(_)) => None,
             None => self.gap_of(reference).filter(counts).map(Gap::explain),
@@ -101,7 +101,7 @@ impl Resolver<'_, '_> {
         let Some((why, hint)) = explanation else { return known };
         let message = format!("`{}.{path}` refers to `{reference}`, which {why}", self.resource.label);
         let full = self.resource.properties_path.join(path);
-        let place = self.world.request.desired.source_map.place(&full);
+        let place = self.index.request.desired.source_map.place(&full);
         self.found.push(Diagnostic::error(ErrorCode::UnknownReference, full, message).at(place).hint(hint));
         RefValue::Unknown
     }
@@ -109,7 +109,7 @@ impl Resolver<'_, '_> {
     /// The reason why a reference into a property has no value; `None` if it has or may get one.
     fn gap_of(&self, reference: &Ref) -> Option<Gap> {
         let path = property(reference).filter(|path| path.segments().len() > 1)?;
-        let (object, answered) = match self.world.find(self.stack, &reference.to) {
+        let (object, answered) = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 let outcome = self.outcome(node)?;
                 let opinion = self.foreseen.get(&node);
@@ -119,10 +119,10 @@ impl Resolver<'_, '_> {
                 match self.foresee(node, reference) {
                     Prediction::Value(_) => return self.gap_after_update(node, &path),
                     Prediction::Nothing if !outcome.settled => return None,
-                    Prediction::Nothing | Prediction::Unchanged => self.world.object_of(node)?,
+                    Prediction::Nothing | Prediction::Unchanged => self.index.object_of(node)?,
                 }
             }
-            Referent::Row(row) => self.world.row_object(row)?,
+            Referent::Row(row) => self.index.row_object(row)?,
             Referent::Nothing | Referent::Several => return None,
         };
         gap_in(object, answered, &path)
@@ -140,7 +140,7 @@ impl Resolver<'_, '_> {
         let after = Stored::Plain(change.after.clone().unwrap_or_default());
         let found = gap(&after, &path.segments()[change.path.segments().len()..], 0)?;
         // Only a group's plan has every member of a value.
-        let is_whole = self.world.node(node).is_group();
+        let is_whole = self.index.node(node).is_group();
         (is_whole || matches!(found, Gap::Element(_))).then_some(found)
     }
 }

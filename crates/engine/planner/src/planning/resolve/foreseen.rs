@@ -4,7 +4,7 @@
 
 use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;
-use crate::opinion::{Lender, Piece, data_id, is_null_output, is_within, overlap};
+use crate::opinion::{Piece, SecretSource, data_id, is_null_output, is_within, overlap};
 use crate::planning::consult::ReferenceValues;
 use crate::planning::draft::{NativeIdEffect, PlannedOutcome};
 use crate::planning::request_index::Referent;
@@ -30,7 +30,7 @@ impl Resolver<'_, '_> {
     pub(super) fn outcome(&self, node: u32) -> Option<PlannedOutcome> {
         let outcome = self.planned_outcomes[node as usize]?;
         Some(match self.values {
-            ReferenceValues::Planned | ReferenceValues::StandIn => outcome,
+            ReferenceValues::Planned | ReferenceValues::DummyValue => outcome,
             ReferenceValues::Present => {
                 PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome }
             }
@@ -65,7 +65,7 @@ impl Resolver<'_, '_> {
             return if stays { Prediction::Unchanged } else { Prediction::Nothing };
         };
         if let Some(planned) = self.planned_secret(node, reference) {
-            return Prediction::Value(RefValue::Secret(self.part(planned.mark, reference)));
+            return Prediction::Value(RefValue::Secret(self.part(planned.fingerprint, reference)));
         }
         let after =
             if !change.unknown && is_within(&path, &change.path) { change.after.as_ref() } else { None };
@@ -90,13 +90,13 @@ impl Resolver<'_, '_> {
         let is_secret =
             |end: usize| matches!(descend(View::of(values), &segments[..end]), Some(View::Digest(_)));
         (1..segments.len()).any(is_secret)
-            && self.world.object_of(node).is_some_and(|(object, _)| object.native_id == data_id(values))
+            && self.index.object_of(node).is_some_and(|(object, _)| object.native_id == data_id(values))
     }
 
     /// Null, if the reference names an output of an unchanged resource that its provider omitted because it
     /// is null.
     pub(super) fn null_output(&self, reference: &Ref) -> RefValue {
-        let Referent::Node(node) = self.world.find(self.stack, &reference.to) else {
+        let Referent::Node(node) = self.index.find(self.stack, &reference.to) else {
             return RefValue::Unknown;
         };
         let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)
@@ -106,8 +106,8 @@ impl Resolver<'_, '_> {
         }
         let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
         let nothing = Stored::empty_object();
-        let stored = self.world.object_of(node).map(|(object, answered)| (&object.sent, answered));
-        let rules = self.world.kind(self.world.node(node).kind).rules.as_ref();
+        let stored = self.index.object_of(node).map(|(object, answered)| (&object.sent, answered));
+        let rules = self.index.kind(self.index.node(node).kind).rules.as_ref();
         let is_null = rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(
             |(rules, (sent, answered))| {
                 is_null_output(
@@ -150,19 +150,19 @@ impl Resolver<'_, '_> {
 
     /// Describes where the referenced secret of another resource can be fetched.
     pub(super) fn lent(&self, reference: &Ref) -> Option<Piece> {
-        let world = self.world;
+        let index = self.index;
         let path = property(reference)?;
-        let found = world.find(self.stack, &reference.to);
-        let row = world.row_of(found);
+        let found = index.find(self.stack, &reference.to);
+        let row = index.row_of(found);
         let (stack, label, object, read) = match found {
-            Referent::Node(index) => {
-                let node = world.node(index);
-                let values = self.foreseen.get(&index).and_then(|opinion| opinion.values.as_ref());
+            Referent::Node(position) => {
+                let node = index.node(position);
+                let values = self.foreseen.get(&position).and_then(|opinion| opinion.values.as_ref());
                 let read = values.map(|values| (node.resource, data_id(values)));
                 (
-                    &world.stack(node.stack).id,
+                    &index.stack(node.stack).id,
                     &node.resource.label,
-                    world.object_of(index).map(|(object, _)| object),
+                    index.object_of(position).map(|(object, _)| object),
                     read,
                 )
             }
@@ -181,7 +181,7 @@ impl Resolver<'_, '_> {
         };
         let planned =
             if let Referent::Node(node) = found { self.planned_secret(node, reference) } else { None };
-        Some(Piece::Lent(Box::new(Lender {
+        Some(Piece::Lent(Box::new(SecretSource {
             row: row.map(|row| row.id.clone()),
             stack: stack.clone(),
             label: label.clone(),

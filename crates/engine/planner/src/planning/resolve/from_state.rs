@@ -19,12 +19,12 @@ const UNCHANGED: PlannedOutcome = PlannedOutcome {
 };
 
 /// A resource's properties, with the values of the rows that its references lead to. Errors are left to its plan.
-pub(crate) fn from_state(world: &RequestIndex<'_>, node: usize) -> Option<Planned> {
-    let case = DeclaredResource::new(world, u32::try_from(node).ok()?)?;
+pub(crate) fn from_state(index: &RequestIndex<'_>, node: usize) -> Option<Planned> {
+    let case = DeclaredResource::new(index, u32::try_from(node).ok()?)?;
     let previous = case.object().map(|object| &object.sent);
     let mut resolver = Resolver {
-        world,
-        planned_outcomes: &vec![Some(UNCHANGED); world.nodes.len()],
+        index,
+        planned_outcomes: &vec![Some(UNCHANGED); index.nodes.len()],
         steps: &[],
         foreseen: &FxHashMap::default(),
         marked: &FxHashMap::default(),
@@ -32,8 +32,8 @@ pub(crate) fn from_state(world: &RequestIndex<'_>, node: usize) -> Option<Planne
         sources: None,
         stack: case.node.stack,
         resource: case.resource(),
-        secrecy: world.secrecy(&case, previous),
-        has_private: world.kind(case.node.kind).has_private,
+        secrecy: index.secrecy(&case, previous),
+        has_private: index.kind(case.node.kind).has_private,
         previous,
         secret_source: SecretSource::MustSend,
         found: &mut Diagnostics::default(),

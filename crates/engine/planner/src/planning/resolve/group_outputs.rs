@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub(super) struct PlannedSecret {
     pub(super) value: Secret<Json>,
     /// The digest by which the engine, and the next plan, will compare it.
-    pub(super) mark: Digest,
+    pub(super) fingerprint: Digest,
 }
 
 impl Resolver<'_, '_> {
@@ -32,7 +32,7 @@ impl Resolver<'_, '_> {
         let applies = **first == *OUTPUTS
             && self.values != ReferenceValues::Present
             && reference.visibility == Visibility::Opaque
-            && self.world.abilities(&self.resource.type_name).plans
+            && self.index.abilities(&self.resource.type_name).plans
             && self.outcome(node)?.identity == NativeIdEffect::Stays;
         if !applies {
             return None;
@@ -41,20 +41,20 @@ impl Resolver<'_, '_> {
         let within: Path = within.iter().cloned().collect();
         let value = within.get(&output["value"]).filter(|value| !value.is_null())?;
 
-        // Compute the digest from a copy of the row, with the mark that the group will report after its update.
-        let mut row = self.world.row_of(Referent::Node(node))?.clone();
+        // Compute the digest from a copy of the row, with the fingerprint that the group will report after its update.
+        let mut row = self.index.row_of(Referent::Node(node))?.clone();
         let object = row.current.as_mut()?;
         object.echo = json!({ secret_marks_property(&object.type_name): { &**name: output["mark"] } }).into();
-        let mark = row.secret_mark(self.world.request.key, &path)?;
-        Some(PlannedSecret { value: Secret::new(value.clone()), mark })
+        let fingerprint = row.secret_fingerprint(self.index.request.key, &path)?;
+        Some(PlannedSecret { value: Secret::new(value.clone()), fingerprint })
     }
 
     /// Whether a path names an output of a new group, and this declaration may use its planned value.
     ///
     /// A target may not: its provider would be asked about a place that the group has yet to create.
     pub(super) fn is_new_output(&self, node: u32, path: &Path) -> bool {
-        self.world.node(node).is_group()
-            && self.world.object_of(node).is_none()
+        self.index.node(node).is_group()
+            && self.index.object_of(node).is_none()
             && Path::of([OUTPUTS]).contains(path)
             && !self.resource.is_target()
     }
@@ -62,21 +62,21 @@ impl Resolver<'_, '_> {
     /// The value of a reference from one group to an output of another, if only parts of it are unknown. A module can count
     /// the elements of such a list. `depth_of_use` is the depth of the reference in its declaration.
     pub(super) fn partly_known(&self, reference: &Ref, depth_of_use: usize) -> Option<Planned> {
-        let Referent::Node(node) = self.world.find(self.stack, &reference.to) else { return None };
+        let Referent::Node(node) = self.index.find(self.stack, &reference.to) else { return None };
         let opinion = self.foreseen.get(&node)?;
         let path = property(reference)?;
         let own_type = &self.resource.type_name;
         let applies = self.values == ReferenceValues::Planned
             && reference.json.is_none()
-            && is_group(own_type, self.world.abilities(own_type))
-            && self.world.node(node).is_group()
+            && is_group(own_type, self.index.abilities(own_type))
+            && self.index.node(node).is_group()
             && Path::of([OUTPUTS]).contains(&path);
         if !applies {
             return None;
         }
         // The changes of an update leave out the parts that stay.
         let mut value = None;
-        if let Some((_, answered)) = self.world.object_of(node) {
+        if let Some((_, answered)) = self.index.object_of(node) {
             if self.outcome(node)?.identity != NativeIdEffect::Stays {
                 return None;
             }

@@ -14,7 +14,7 @@ impl Resolver<'_, '_> {
     /// Whether a reference names a declared value that an update leaves as it is, apart from its secrecy.
     pub(super) fn stays_through_marking(&self, node: u32, reference: &Ref) -> bool {
         let Some(marking) = self.marked.get(&node) else { return false };
-        let Some((path, (object, answered))) = property(reference).zip(self.world.object_of(node)) else {
+        let Some((path, (object, answered))) = property(reference).zip(self.index.object_of(node)) else {
             return false;
         };
         // A checksum stays if the content that it is computed from does.
@@ -33,7 +33,7 @@ impl Resolver<'_, '_> {
         let RefPath::Property(path) = &reference.path else { return None };
         let unchanged = self.marked.get(&node)?.unchanged.iter().cloned().collect();
         let value = Planned::object(unchanged).at(path)?.into_plain()?;
-        (digest_of(self.world.request.key, &value) == digest).then_some(value)
+        (digest_of(self.index.request.key, &value) == digest).then_some(value)
     }
 
     /// The digest that a referenced value will compare as, if this plan makes it secret, or a part of it.
@@ -46,7 +46,7 @@ impl Resolver<'_, '_> {
         let Referent::Node(node) = referent else { return None };
         let marked = &self.marked.get(&node)?.paths;
         let path = property(reference).filter(|path| marked.iter().any(|secret| overlap(secret, path)))?;
-        let key = self.world.request.key;
+        let key = self.index.request.key;
         let mut concealed = answered.clone();
         for secret in marked {
             if matches!(answered.at(secret), Some(Stored::Plain(value)) if !value.is_null()) {
@@ -67,13 +67,13 @@ impl Resolver<'_, '_> {
         };
         let returned = if let Some(Stored::Leaf(leaf)) = object.echo.at(path) { leaf.digest() } else { None };
         ingredients.zip(object.sent.at(path)).is_some_and(|(ingredients, sent)| {
-            recipe.yields(&ingredients, &sent, returned, self.world.request.key)
+            recipe.yields(&ingredients, &sent, returned, self.index.request.key)
         })
     }
 
     /// Resolves one part of a text or formula to an operand; `None` if it is not known yet.
     fn ingredient(&self, part: &Part) -> Option<DerivationOperand> {
-        let key = self.world.request.key;
+        let key = self.index.request.key;
         let reference = match part {
             Part::Text(text) => return Some(DerivationOperand::public(Json::from(&**text), None)),
             Part::Secret(secret) => {
@@ -102,19 +102,19 @@ impl Resolver<'_, '_> {
 
     /// The known parts of a referenced secret: all of it if the source states it, or the public members of a collection.
     fn secret_value(&self, reference: &Ref, digest: Digest) -> Option<Stored> {
-        let key = self.world.request.key;
+        let key = self.index.request.key;
         let path = property(reference)?;
-        let there = match self.world.find(self.stack, &reference.to) {
+        let there = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 if let Some(Expr::Leaf(ExprLeaf::Secret(stated))) =
-                    self.world.node(node).resource.properties.at(&path)
+                    self.index.node(node).resource.properties.at(&path)
                     && self.part(digest_of(key, stated.expose()), reference) == digest
                 {
                     return select_part(stated.expose().clone(), reference.json.as_ref()).map(Stored::Plain);
                 }
-                self.world.object_of(node)
+                self.index.object_of(node)
             }
-            Referent::Row(row) => self.world.row_object(row),
+            Referent::Row(row) => self.index.row_object(row),
             Referent::Nothing | Referent::Several => None,
         };
         let (_, answered) = there?;

@@ -29,11 +29,11 @@ pub(crate) fn partial_texts(
 ) -> Vec<PartialText> {
     let mut texts = Vec::new();
     let mut unreported = Diagnostics::default();
-    let names = ReferenceNames::of(&draft.steps);
-    for index in 0..narrow(draft.world.nodes.len()) {
+    let names = ReferenceNames::from_steps(&draft.steps);
+    for index in 0..narrow(draft.index.nodes.len()) {
         if let Some(step) = draft.last_step(index)
             && step.inputs.is_some()
-            && let Some(case) = DeclaredResource::new(draft.world, index)
+            && let Some(case) = DeclaredResource::new(draft.index, index)
         {
             let resolver = Resolver::new(draft, foreseen, &case, None, SecretSource::Lost, &mut unreported);
             resolver.add_partial_texts(step, &names, &mut texts);
@@ -84,8 +84,8 @@ impl Resolver<'_, '_> {
         let mut reference = reference.clone();
         // The declared value may be a reference itself. References have no cycles.
         loop {
-            let Referent::Node(index) = self.world.find(stack, &reference.to) else { return None };
-            let node = self.world.node(index);
+            let Referent::Node(index) = self.index.find(stack, &reference.to) else { return None };
+            let node = self.index.node(index);
             let step = self.steps.get(self.planned_outcomes[index as usize]?.step.index())?;
             let repeats_inputs = node.abilities.plans || node.abilities.data_source;
             if !repeats_inputs || reference.json.is_some() {
@@ -128,7 +128,7 @@ impl Resolver<'_, '_> {
             }
             _ => return None,
         };
-        let is_template = self.world.stack(self.stack).matching == Matching::Label;
+        let is_template = self.index.stack(self.stack).matching == Matching::Label;
         if is_secret && (!is_template || self.secrecy.hides_strings(path)) {
             return None;
         }

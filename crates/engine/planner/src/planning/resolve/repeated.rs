@@ -14,18 +14,18 @@ impl Resolver<'_, '_> {
     /// The referenced value of a resource's new object, if it is declared and the provider has returned it before.
     pub(super) fn repeated_value(&self, node: u32, reference: &Ref) -> Option<Json> {
         if reference.path == RefPath::NativeId {
-            let (object, _) = self.world.object_of(node)?;
+            let (object, _) = self.index.object_of(node)?;
             let is_known = self.planned_outcomes[node as usize]?.keeps_id && !self.must_follow(node);
             return is_known.then(|| object.native_id.as_str().into());
         }
         let value = self.declared_value(node, reference)?;
-        let plans = self.world.node(node).abilities.plans;
+        let plans = self.index.node(node).abilities.plans;
         (self.was_returned(node, reference, &value) || plans && self.was_copied(&value)).then_some(value)
     }
 
     /// Whether the referenced resource's old object has a value.
     fn was_returned(&self, node: u32, reference: &Ref, value: &Json) -> bool {
-        let old = self.world.object_of(node).zip(property(reference));
+        let old = self.index.object_of(node).zip(property(reference));
         let old = old.and_then(|((_, answered), path)| descend(View::of(answered), path.segments()));
         matches!(old, Some(View::Json(old)) if old == value)
     }
@@ -33,7 +33,7 @@ impl Resolver<'_, '_> {
     /// Whether the referring object has a value. This needs no old object, so it also holds for a new label or type.
     fn was_copied(&self, value: &Json) -> bool {
         let Some(previous) = self.previous else { return false };
-        let digest = digest_of(self.world.request.key, value);
+        let digest = digest_of(self.index.request.key, value);
         let mut is_concealed = false;
         previous.for_each_leaf(&mut |_, leaf| is_concealed |= leaf.digest() == Some(digest));
         is_concealed || occurs_in(value, &previous.comparable())
@@ -45,9 +45,9 @@ impl Resolver<'_, '_> {
         let path = property(reference)?;
         let value = step.after.as_ref()?.at(&path)?.into_plain()?;
         let is_known = if step.may_replace() {
-            !(self.world.may_be_name(node, &path, &value) && self.must_follow(node))
+            !(self.index.may_be_name(node, &path, &value) && self.must_follow(node))
         } else {
-            step.action == Action::Create && self.world.node(node).abilities.plans
+            step.action == Action::Create && self.index.node(node).abilities.plans
         };
         is_known.then_some(value)
     }
@@ -57,17 +57,17 @@ impl Resolver<'_, '_> {
         let step =
             self.planned_outcomes[node as usize].and_then(|outcome| self.steps.get(outcome.step.index()));
         self.values != ReferenceValues::Present
-            && step.is_some_and(|step| self.world.names_replaced_in_group(node, step, reference, true))
-            && self.world.request.catalog.kind_of(&self.resource.type_name) == ResourceKind::Group
+            && step.is_some_and(|step| self.index.names_replaced_in_group(node, step, reference, true))
+            && self.index.request.catalog.kind_of(&self.resource.type_name) == ResourceKind::Group
     }
 
     /// Whether the referring resource must follow a replaced object even under the same name, which therefore counts as
     /// unknown. A target that names an object may lead into it. A group thereby shows the objects that may be lost, and its run gets
     /// the real name.
     fn must_follow(&self, node: u32) -> bool {
-        let kind = self.world.request.catalog.kind_of(&self.resource.type_name);
+        let kind = self.index.request.catalog.kind_of(&self.resource.type_name);
         matches!(kind, ResourceKind::Target | ResourceKind::Group)
-            || self.world.lies_inside(self.stack, self.resource, node)
+            || self.index.lies_inside(self.stack, self.resource, node)
     }
 }
 

@@ -15,10 +15,10 @@ impl<'a> Resolver<'_, 'a> {
         if !is_in_place && step.action != Action::Read {
             return None;
         }
-        let (object, live) = self.world.object_of(node)?;
+        let (object, live) = self.index.object_of(node)?;
         let path = property(reference)?;
         // An update sends the live value of an ignored path, which a plan must not depend on.
-        if let Some(ignored) = &self.world.node(node).ignored
+        if let Some(ignored) = &self.index.node(node).ignored
             && ignored.paths_in(&object.echo).iter().any(|other| overlap(other, &path))
         {
             return None;

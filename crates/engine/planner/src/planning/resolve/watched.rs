@@ -17,10 +17,10 @@ pub(crate) fn watched_values(
 ) -> Vec<(Ref, WatchedValue)> {
     let mut values = Vec::new();
     let mut unreported = Diagnostics::default();
-    for reference in draft.world.request.watched {
+    for reference in draft.index.request.watched {
         // A watched reference names its stack, so the one that it is looked up from does not matter.
-        if let Referent::Node(index) = draft.world.find(0, &reference.to)
-            && let Some(case) = DeclaredResource::new(draft.world, index)
+        if let Referent::Node(index) = draft.index.find(0, &reference.to)
+            && let Some(case) = DeclaredResource::new(draft.index, index)
         {
             let resolver = Resolver::new(draft, foreseen, &case, None, SecretSource::Lost, &mut unreported);
             values.push((reference.clone(), resolver.watched(index, reference)));
@@ -56,9 +56,9 @@ impl Resolver<'_, '_> {
     /// The referenced value as the declaration has it, if it is known, and neither secret nor ignored.
     fn sent_value(&self, node: u32, reference: &Ref) -> Option<Json> {
         let path = property(reference)?;
-        self.world.node(node).resource.properties.at(&path)?;
-        if let Some(ignored) = &self.world.node(node).ignored
-            && let Some((object, _)) = self.world.object_of(node)
+        self.index.node(node).resource.properties.at(&path)?;
+        if let Some(ignored) = &self.index.node(node).ignored
+            && let Some((object, _)) = self.index.object_of(node)
             && ignored.paths_in(&object.echo).iter().any(|other| overlap(other, &path))
         {
             return None;
@@ -69,11 +69,11 @@ impl Resolver<'_, '_> {
 
     /// Whether the referenced value of the live object differs from the one that its last write returned.
     fn has_drifted(&self, node: u32, reference: &Ref) -> bool {
-        let Some(((object, live), path)) = self.world.object_of(node).zip(property(reference)) else {
+        let Some(((object, live), path)) = self.index.object_of(node).zip(property(reference)) else {
             return false;
         };
         let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
-        !self.world.node(node).abilities.data_source && value_in(live) != value_in(&object.echo)
+        !self.index.node(node).abilities.data_source && value_in(live) != value_in(&object.echo)
     }
 
     /// Whether the provider will return a value as its step writes it. A provider may add to a collection, and may spell
@@ -85,14 +85,14 @@ impl Resolver<'_, '_> {
         {
             return false;
         }
-        let before = self.world.object_of(node).zip(property(reference)).and_then(|((object, _), path)| {
+        let before = self.index.object_of(node).zip(property(reference)).and_then(|((object, _), path)| {
             let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
             Some((value_in(&object.sent)?, value_in(&object.echo)))
         });
         match (value, before) {
             (Json::Null | Json::Array(_) | Json::Object(_), _) => false,
             (_, Some((sent, returned))) => Some(sent) == returned,
-            (Json::String(_), None) => self.world.node(node).abilities.plans,
+            (Json::String(_), None) => self.index.node(node).abilities.plans,
             (Json::Number(_) | Json::Bool(_), None) => true,
         }
     }

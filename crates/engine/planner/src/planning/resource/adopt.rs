@@ -35,7 +35,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// and is planned like any other resource.
     pub(super) fn plan_import(&mut self, case: &DeclaredResource<'_, 'a>) -> bool {
         let Some(native_id) = &case.resource().import else { return false };
-        let found = self.world.request.imports.get(&ImportKey::new(case.resource(), native_id));
+        let found = self.index.request.imports.get(&ImportKey::new(case.resource(), native_id));
         // An object that was renamed by hand is gone under its old id, and is imported under the new one.
         let is_succeeded = matches!(case.seen, ReadResult::Gone) && found.is_some();
         match case.object().filter(|object| !is_succeeded || object.native_id == *native_id) {
@@ -79,7 +79,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
 
     /// Whether creating a resource makes the very object that it imports.
     fn declares_id(&self, case: &DeclaredResource<'_, '_>, native_id: &NativeId) -> bool {
-        let rules = self.world.kind(case.node.kind).rules.as_deref();
+        let rules = self.index.kind(case.node.kind).rules.as_deref();
         rules.is_some_and(|rules| {
             rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path))
         })
@@ -100,15 +100,15 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         let key = ImportKey::new(case.resource(), native_id);
         if let Some(other) = self.adopted.get(&key) {
-            let label = &self.world.node(*other).resource.label;
+            let label = &self.index.node(*other).resource.label;
             return Err(format!("is declared to be the same object as `{label}`"));
         }
         // The caller reports in `imports` whether another target leads to the same object.
         let owns = |row: &&Row| row.has(type_name, native_id) && matches_target(row, case.resource());
-        if let Some(owner) = self.world.request.rows.iter().find(owns) {
+        if let Some(owner) = self.index.request.rows.iter().find(owns) {
             return Err(format!("would take it from `{}` of the same stack", owner.label));
         }
-        match self.world.request.imports.get(&key) {
+        match self.index.request.imports.get(&key) {
             Some(Import::Free(row) | Import::AsItIs(row)) => Ok(row),
             Some(Import::Gone(why) | Import::Refused(why)) => Err(why.clone()),
             Some(Import::Adopted) | None => Err("was not looked up".to_owned()),
@@ -134,18 +134,18 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 fingerprint(seen)
             }),
         };
-        step.undo = match self.world.stack(case.node.stack).on_failure {
+        step.undo = match self.index.stack(case.node.stack).on_failure {
             OnFailure::RollBack => Undo::Release,
             OnFailure::Continue => Undo::Nothing,
         };
         step.before = Some(seen.clone());
-        step.cause = cause_about(self.world, case.resource(), &format!("takes over `{native_id}`"));
+        step.cause = cause_about(self.index, case.resource(), &format!("takes over `{native_id}`"));
         if object.certainty == Certainty::Tainted {
             step.metadata = tainted_mark();
         }
         self.draft.push_with_outcome(case, step, NativeIdEffect::Stays, false);
         let key = ImportKey::new(case.resource(), native_id);
-        if matches!(self.world.request.imports.get(&key), Some(Import::AsItIs(_))) {
+        if matches!(self.index.request.imports.get(&key), Some(Import::AsItIs(_))) {
             return self.record_as_it_is(case, object, false);
         }
         // Plan the rest as if the row had the object already.
@@ -170,7 +170,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             step.before = Some(object.echo.clone());
             step.after = Some(properties.to_planned());
             step.inputs = Some(inputs);
-            step.cause = cause_about(self.world, case.resource(), "is adopted as it is");
+            step.cause = cause_about(self.index, case.resource(), "is adopted as it is");
         }
         self.draft.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
@@ -203,8 +203,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let path = resource.path.key("import");
         let verb = if resource.handling.found { "adopt" } else { "import" };
         let text = format!("`{}` cannot {verb} `{native_id}`: it {why}", resource.label);
-        let place = self.world.request.desired.source_map.place(&path);
-        let place = place.or_else(|| declaration_place(self.world, resource));
+        let place = self.index.request.desired.source_map.place(&path);
+        let place = place.or_else(|| declaration_place(self.index, resource));
         let mut error = Diagnostic::error(ErrorCode::ImportRefused, path, text).at(place);
         if let Some(remedy) = remedy {
             error.hint = Some(remedy.hint().to_owned());

@@ -18,9 +18,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Compares an existing object with its declaration, and adds the resulting steps.
     pub(super) fn compare(&mut self, case: &DeclaredResource<'_, 'a>, row: &'a Row, object: &'a Object) {
         self.checks().warn_of_failed_read(case);
-        let rows = self.world.request.rows;
+        let rows = self.index.request.rows;
         // A value that another resource of the stack manages must not be removed as undeclared.
-        let hints = self.world.request.hints;
+        let hints = self.index.request.hints;
         let unshared =
             case.observed().and_then(|seen| crate::without_shared(case.schema, hints, row, seen, rows));
         let existing = ExistingObject {
@@ -30,7 +30,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 .resource()
                 .handling
                 .ownership
-                .unwrap_or(self.world.stack(case.node.stack).ownership),
+                .unwrap_or(self.index.stack(case.node.stack).ownership),
             object: unshared.as_ref().unwrap_or(object),
             observed: case.observed(),
             certainty: case.certainty(),
@@ -70,7 +70,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             .as_sent(&properties, existing.object)
             .map(|compared| std::mem::replace(&mut properties, compared));
         let mut decision = case.until_ready(
-            self.consultation.consult(self.draft, case, &existing, &properties, decision),
+            self.provider_round.consult(self.draft, case, &existing, &properties, decision),
             object,
         );
         let is_new_login = case.resource().is_target()
@@ -84,7 +84,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         if matches!(decision, ChangeDecision::NoOp | ChangeDecision::Record)
             && (case.resource().handling.rewrites
                 || gains_coverage(hints, &self.draft.steps, case, object)
-                || self.obstacles.overlap(self.world, object))
+                || self.obstacles.overlap(self.index, object))
         {
             decision = ChangeDecision::Update { patch: Vec::new() };
         }
@@ -94,7 +94,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let amendments = if case.adopts { Vec::new() } else { self.draft.amendments(case, row, object) };
         if decision == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.
-            if case.is_renamed() && !case.node.row.is_some_and(|at| self.world.moved.contains(&at)) {
+            if case.is_renamed() && !case.node.row.is_some_and(|at| self.index.moved.contains(&at)) {
                 return;
             }
             let step = self.draft.step(case, Action::NoOp);
@@ -145,7 +145,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// refers to.
     fn amend(&mut self, case: &DeclaredResource<'_, 'a>, amendments: Vec<String>, besides: &[RowId]) {
         let mut step = self.draft.step(case, Action::Record);
-        step.unchanged = self.consultation.unchanged_outputs(case);
+        step.unchanged = self.provider_round.unchanged_outputs(case);
         for row in besides.iter().cloned().map(RowRef::Existing) {
             if !step.references.contains(&row) {
                 step.references.push(row);
@@ -164,9 +164,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         amendments: Vec<String>,
     ) {
         let mut step = self.draft.step(case, Action::Record);
-        step.unchanged = self.consultation.unchanged_outputs(case);
+        step.unchanged = self.provider_round.unchanged_outputs(case);
         let text = format!("`{}` is already as declared", case.resource().label);
-        step.cause = Cause::of(text, step.place.clone());
+        step.cause = Cause::new(text, step.place.clone());
         step.cause.0.extend(setting_links(amendments, step.place.as_ref()));
         step.guard = case.unchanged(change.row, change.object);
         change.fill(case, &mut step);
@@ -180,7 +180,7 @@ fn merged_inputs(existing: &ExistingObject<'_>, declared: &DeclaredProperties<'_
     let merged = members.into_iter().map(|(name, value)| {
         let desired = declared.0.iter().find(|(declared, _)| **declared == *name);
         let merged = desired.zip(merge_base(existing, &name)).map(|((_, member), base)| {
-            merge(&base, &member.to_planned(), &value, MergeRules::of(existing.schema, &name))
+            merge(&base, &member.to_planned(), &value, MergeRules::from_schema(existing.schema, &name))
         });
         (name, merged.unwrap_or(value))
     });

@@ -25,7 +25,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text)
                 .refined(ErrorCode::ManagedAsDataSource);
             self.found.push(
-                error.at(declaration_place(self.world, resource)).hint("give the data source another name"),
+                error.at(declaration_place(self.index, resource)).hint("give the data source another name"),
             );
             return;
         }
@@ -38,7 +38,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
             is_as_sent && object.type_name == resource.type_name && object.target.name.as_str() == target
         });
-        let asked = self.consultation.read_data_source(self.draft, case, &planned);
+        let asked = self.provider_round.read_data_source(self.draft, case, &planned);
         // The native id is a hash of the values, so an equal id means that the state has them already.
         let (values, is_stored) = match asked {
             QuestionState::Answered(opinion) => {
@@ -61,7 +61,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         let mut step = self.draft.step(case, if values.is_some() { Action::Record } else { Action::Read });
         step.cause = cause_about(
-            self.world,
+            self.index,
             resource,
             if values.is_some() { "was read" } else { "is read during the apply" },
         );
@@ -84,7 +84,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         previous: &Stored,
         planned: &Planned,
     ) -> Vec<PatchOp> {
-        let previous = concealed_arguments(self.world, case.node.stack, previous, planned);
+        let previous = concealed_arguments(self.index, case.node.stack, previous, planned);
         let mut names = IndexSet::new();
         names.extend(planned.members().into_iter().flatten().map(|(name, _)| name));
         names.extend(previous.members().into_iter().flatten().map(|(name, _)| name));
@@ -105,6 +105,6 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Whether a row has, or may have, a managed object.
     fn has_objects(&self, row: &formwork_core_model::Row) -> bool {
         row.intent.is_some()
-            || row.current.as_ref().is_some_and(|object| !self.world.abilities(&object.type_name).data_source)
+            || row.current.as_ref().is_some_and(|object| !self.index.abilities(&object.type_name).data_source)
     }
 }

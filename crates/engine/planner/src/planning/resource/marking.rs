@@ -23,7 +23,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         properties: &DeclaredProperties<'_>,
         object: &Object,
     ) -> Option<Object> {
-        let request = self.world.request;
+        let request = self.index.request;
         let ignored = case.node.ignored.as_ref()?;
         let secrets = ignored.newly_secret(case.schema, &properties.to_planned(), &object.sent, request.key);
         if secrets.is_empty() {
@@ -63,7 +63,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         if is_decisive {
             let computed = self.with_computed_secrecy(case, object, &declared);
             let base = computed.as_ref().unwrap_or(object);
-            sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
+            sent = with_fixed_secrecy(case.schema, base, &declared, self.index.request.key)
                 .or(computed.map(|computed| computed.sent));
         }
         self.note_secrecy_changes(case, object, &declared, patch);
@@ -89,7 +89,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         if declared.as_plain().is_some() && object.sent.as_plain().is_some() {
             return;
         }
-        let request = self.world.request;
+        let request = self.index.request;
         let paths = newly_secret(&object.sent, declared);
         let sent = with_declared_secrecy(object, declared, request.key);
         if paths.is_empty() && sent.comparable() == object.sent.comparable() {
@@ -137,7 +137,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             .map(|(node, marking)| (*node, SecrecyChanges { paths: Vec::new(), ..marking.clone() }));
         let unconcealed: FxHashMap<u32, SecrecyChanges> = unconcealed.collect();
         let previous = case.object().map(|object| &object.sent);
-        let foreseen = self.consultation.foreseen();
+        let foreseen = self.provider_round.foreseen();
         let mut unreported = Diagnostics::default();
         let mut resolver =
             Resolver::new(self.draft, foreseen, case, previous, SecretSource::MustSend, &mut unreported);

@@ -13,7 +13,7 @@ pub use adopt::adopted_certainty;
 use super::case::DeclaredResource;
 use super::cause::cause_about;
 use super::checks::Checks;
-use super::consult::Consultation;
+use super::consult::ProviderRound;
 use super::draft::{NativeIdEffect, PlanDraft};
 use super::in_the_way::Obstacles;
 use super::inputs::{Binder, Slots};
@@ -30,9 +30,9 @@ use std::collections::BTreeMap;
 
 /// Adds the steps of declared resources to a draft.
 pub(super) struct ResourcePlanner<'p, 'w, 'a> {
-    world: &'w RequestIndex<'a>,
+    index: &'w RequestIndex<'a>,
     draft: &'p mut PlanDraft<'w, 'a>,
-    consultation: &'p mut Consultation<'w, 'a>,
+    provider_round: &'p mut ProviderRound<'w, 'a>,
     /// The errors and warnings so far.
     found: &'p mut Diagnostics,
     slots: Slots,
@@ -44,17 +44,17 @@ pub(super) struct ResourcePlanner<'p, 'w, 'a> {
 impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
     pub(super) fn new(
         draft: &'p mut PlanDraft<'w, 'a>,
-        consultation: &'p mut Consultation<'w, 'a>,
+        provider_round: &'p mut ProviderRound<'w, 'a>,
         found: &'p mut Diagnostics,
     ) -> Self {
-        let world = draft.world;
+        let index = draft.index;
         Self {
-            world,
+            index,
             draft,
-            consultation,
+            provider_round,
             found,
             slots: Slots::default(),
-            obstacles: Obstacles::of(world),
+            obstacles: Obstacles::from_index(index),
             adopted: BTreeMap::new(),
         }
     }
@@ -64,19 +64,19 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         for &node in &self.draft.links.order {
             self.plan_resource(node);
             if let Some(step) = self.draft.last_step(node) {
-                Checks::new(self.world, self.found).reject_empty_placeholders(node, step);
+                Checks::new(self.index, self.found).reject_empty_placeholders(node, step);
             }
         }
         self.slots
     }
 
     fn checks(&mut self) -> Checks<'_, 'a> {
-        Checks::new(self.world, self.found)
+        Checks::new(self.index, self.found)
     }
 
     /// Plans a declared resource. Its dependencies must have been planned already.
     pub(super) fn plan_resource(&mut self, index: u32) {
-        let Some(case) = DeclaredResource::new(self.world, index) else { return };
+        let Some(case) = DeclaredResource::new(self.index, index) else { return };
         self.draft.pin(case.node.kind);
         self.draft.queue_deposed_cleanups(&case);
         self.reject_embedded_references(&case);
@@ -97,7 +97,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
 
     /// Adds the steps for the object of a resource that imports none.
     fn plan_object(&mut self, case: &DeclaredResource<'_, 'a>) {
-        let world = self.world;
+        let index = self.index;
         let node = case.node;
         match (case.row, case.object()) {
             (Some(row), Some(object)) => match case.seen {
@@ -105,11 +105,11 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
                     self.create(case, CauseKind::Drift, "was deleted outside", Some(&object.sent));
                 }
                 // The new target reaches the same object, so it is not replaced.
-                _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
+                _ if node.row.is_some_and(|at| index.new_target(at).is_some()) => {
                     self.compare(case, row, object);
                 }
                 _ if changes_type_or_target(case, object)
-                    || world.is_target_replaced(node.stack, &object.target.name) =>
+                    || index.is_target_replaced(node.stack, &object.target.name) =>
                 {
                     self.replace_moved(case, row, object);
                 }
@@ -143,7 +143,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         self.checks().reject_missing_previous(case, before);
         self.checks().reject_incomplete(case);
         let (properties, inputs) = self.resolved(case, before, SecretSource::MustSend);
-        let inner = self.consultation.consult_create(self.draft, case, &properties, before);
+        let inner = self.provider_round.consult_create(self.draft, case, &properties, before);
         let mut step = self.draft.step(case, Action::Create);
         step.guard = match case.row {
             Some(_) if case.is_resolving() => Guard::None,
@@ -158,13 +158,13 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         step.inputs = Some(inputs);
         step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
-        step.cause = cause_about(self.world, case.resource(), why).with_kind(kind);
+        step.cause = cause_about(self.index, case.resource(), why).with_kind(kind);
         self.draft.push_with_outcome(case, step, NativeIdEffect::Changes, false);
     }
 
     /// Rollback undoes only creates. An updated or replaced resource keeps its new state.
     fn undo_of_create(&self, case: &DeclaredResource<'_, '_>) -> Undo {
-        match (self.world.stack(case.node.stack).on_failure, case.resource().deletion_policy) {
+        match (self.index.stack(case.node.stack).on_failure, case.resource().deletion_policy) {
             (OnFailure::Continue, _) => Undo::Nothing,
             (OnFailure::RollBack, DeletionPolicy::Delete) => Undo::DeleteCreated,
             (OnFailure::RollBack, DeletionPolicy::Retain | DeletionPolicy::Protect) => Undo::KeepRetained,
@@ -188,7 +188,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         previous: Option<&'a Stored>,
         secret_source: SecretSource,
     ) -> DeclaredProperties<'a> {
-        let foreseen = self.consultation.foreseen();
+        let foreseen = self.provider_round.foreseen();
         let properties =
             Resolver::new(self.draft, foreseen, case, previous, secret_source, self.found).properties();
         self.checks().reject_secret_identity(case, &properties);
@@ -204,12 +204,12 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         secret_source: SecretSource,
     ) -> Inputs {
         let mut binder = Binder {
-            world: self.world,
+            index: self.index,
             stack: case.node.stack,
             slots: &mut self.slots,
             previous,
             secret_source,
-            secrecy: Some(self.world.secrecy(case, previous)),
+            secrecy: Some(self.index.secrecy(case, previous)),
         };
         binder.bind(&case.resource().properties)
     }

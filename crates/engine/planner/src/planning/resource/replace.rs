@@ -57,7 +57,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let existing = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,
-            ownership: self.world.stack(case.node.stack).ownership,
+            ownership: self.index.stack(case.node.stack).ownership,
             object,
             observed: case.observed(),
             certainty: case.certainty(),
@@ -135,7 +135,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         self.checks().reject_incomplete(case);
         for path in kept_paths(&change.properties) {
             // Only the provider has a kept secret's plaintext, so it cannot be sent for a new object.
-            self.found.push(unavailable(self.world, resource, &path));
+            self.found.push(unavailable(self.index, resource, &path));
         }
         self.draft.locate(resource, &mut patch);
         let mut cause = self.replace_cause(case, &patch, &when, why);
@@ -169,7 +169,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         // A group's patch lists the inner objects that its provider would create.
         if case.is_group() {
             patch =
-                self.consultation.consult_create(self.draft, case, &change.properties, Some(&object.sent));
+                self.provider_round.consult_create(self.draft, case, &change.properties, Some(&object.sent));
         }
         step.patch = settled_patch(case, patch);
         let keeps_id = self.declares_old_id(case, &change) || chooses_old_id(case, &change);
@@ -193,7 +193,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Whether the declaration gives the new object another id than the old one has. This is
     /// [`takes_another_id`] for a type whose id consists of several properties.
     fn names_another_object(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
-        let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
+        let Some(rules) = self.index.kind(case.node.kind).rules.as_deref() else { return false };
         let object = change.object;
         let declared = change.properties.to_planned();
         let before = |path: &Path| text_at(&object.sent, path);
@@ -207,18 +207,18 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let resource = case.resource();
         let object = change.object;
         let stays = resource.target.as_ref() == Some(&object.target.name)
-            && !self.world.is_target_replaced(case.node.stack, &object.target.name);
+            && !self.index.is_target_replaced(case.node.stack, &object.target.name);
         // An import has a refusal of its own.
         stays
             && resource.import.is_none()
-            && !self.consultation.may_have_expired(case)
+            && !self.provider_round.may_have_expired(case)
             && self.declares_old_id(case, change)
     }
 
     /// Whether a declaration's values make up the id of its old object.
     fn declares_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let object = change.object;
-        let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
+        let Some(rules) = self.index.kind(case.node.kind).rules.as_deref() else { return false };
         if object.type_name != case.resource().type_name {
             return false;
         }
@@ -242,22 +242,22 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         // Collect the dependencies that the rebuilt declaration shows. Any other was embedded in a string.
         let mut referents = Vec::new();
         for_each_ref(&resource.properties, &mut |reference| {
-            referents.push(self.world.find(case.node.stack, &reference.to));
+            referents.push(self.index.find(case.node.stack, &reference.to));
         });
         referents
-            .extend(resource.target.as_ref().map(|target| self.world.find_target(case.node.stack, target)));
+            .extend(resource.target.as_ref().map(|target| self.index.find_target(case.node.stack, target)));
         for (on, _) in resource.dependencies() {
-            let row = self.world.find_row(case.node.stack, &on);
-            referents.extend(row.and_then(|row| self.world.row_nodes[row]).map(Referent::Node));
+            let row = self.index.find_row(case.node.stack, &on);
+            referents.extend(row.and_then(|row| self.index.row_nodes[row]).map(Referent::Node));
         }
-        let embedded = self.draft.links.nodes.of(case.index as usize).iter().filter(|on| {
+        let embedded = self.draft.links.nodes.successors(case.index as usize).iter().filter(|on| {
             let changes = self.draft.planned_outcomes[**on as usize]
                 .is_some_and(|planned_outcome| planned_outcome.identity != NativeIdEffect::Stays);
             changes && !referents.contains(&Referent::Node(**on))
         });
         let found: Vec<Diagnostic> = embedded.map(|on| {
-            let on = &self.world.node(*on).resource.label;
-            let stack = &self.world.stack(case.node.stack).key.name;
+            let on = &self.index.node(*on).resource.label;
+            let stack = &self.index.stack(case.node.stack).key.name;
             let text = format!(
                 "`{}` in stack `{stack}` embeds a reference to `{on}`, which is being replaced, and cannot \
                  be updated without its declaration",
@@ -301,7 +301,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let resource = case.resource();
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
         let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text);
-        let place = declaration_place(self.world, resource);
+        let place = declaration_place(self.index, resource);
         let mut error = error.at(place).hint("set its deletion policy to `delete` or `retain` first");
         if resource.deletion_policy != DeletionPolicy::Protect {
             error.notes.extend([
@@ -322,7 +322,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let error = Diagnostic::error(ErrorCode::BlockedDeletion, resource.path.clone(), text)
             .refined(ErrorCode::SharedObject);
         let hint = "give it another name, or first lift `retain` in an apply of its own";
-        self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
+        self.found.push(error.at(declaration_place(self.index, resource)).hint(hint));
     }
 
     /// The explanation of a replacement: `why` if it is given, and otherwise the changes that force it.
@@ -334,9 +334,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         why: Option<String>,
     ) -> Cause {
         let label = &case.resource().label;
-        let place = declaration_place(self.world, case.resource());
+        let place = declaration_place(self.index, case.resource());
         if let Some(text) = why {
-            return Cause::of(text, place);
+            return Cause::new(text, place);
         }
         let first = if *when == Condition::Always {
             link(format!("`{label}` must be replaced"), place.clone()).with_kind(CauseKind::Replacement)
@@ -362,7 +362,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         cause: Cause,
         after: &[StepId],
     ) -> StepId {
-        let stack = &self.world.stack(case.node.stack).id;
+        let stack = &self.index.stack(case.node.stack).id;
         let action = Action::Delete { replacing: true };
         let type_name = object.type_name.clone();
         let target = object.target.clone();
@@ -373,7 +373,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         step.after_steps.extend(after);
         step.before = Some(object.sent.clone());
         step.position = case.node.position;
-        step.place = declaration_place(self.world, case.resource());
+        step.place = declaration_place(self.index, case.resource());
         step.cause = cause;
         self.draft.pin_name(&object.type_name);
         self.draft.push(step, case.node.row)
@@ -392,7 +392,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let Some(row) = case.node.row else { return };
         let resource = case.resource();
         let cause = self.draft.steps[step.index()].cause.0.iter().take(2).cloned();
-        let place = declaration_place(self.world, resource);
+        let place = declaration_place(self.index, resource);
         let first = match native_id {
             Some(_) => link(format!("`{}` is replaced", resource.label), place),
             None => link(format!("updating `{}` may replace it", resource.label), place),

@@ -58,7 +58,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Makes a resource's steps, which begin at `first`, allow for the replacement of the objects that it names.
     pub(super) fn plan_for_loss(&mut self, case: &DeclaredResource<'_, 'a>, first: StepId) {
         let Some(outcome) = self.draft.planned_outcomes[case.index as usize] else { return };
-        let Some((object, _)) = self.world.object_of(case.index) else { return };
+        let Some((object, _)) = self.index.object_of(case.index) else { return };
         let is_adopted =
             self.draft.steps[first.index()..].iter().any(|step| matches!(step.action, Action::Adopt { .. }));
         if outcome.replaced && outcome.goes_first || matches!(case.seen, ReadResult::Gone) && !is_adopted {
@@ -66,7 +66,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         let namings = self.namings(case);
         let Some(naming) = namings.iter().find(|naming| naming.is_fixed).or(namings.first()) else { return };
-        let named = &self.world.node(naming.node).resource.label;
+        let named = &self.index.node(naming.node).resource.label;
         tracing::debug!(
             target: "formwork::inference",
             resource = %case.resource().label,
@@ -93,7 +93,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             self.draft.steps[outcome.step.index()]
                 .cause
                 .0
-                .extend(cause_about(self.world, case.resource(), &why).0);
+                .extend(cause_about(self.index, case.resource(), &why).0);
         }
         if naming.is_fixed
             && !outcome.replaced
@@ -108,12 +108,18 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
 
     /// The references through which a replacement may affect a resource's existing object.
     fn namings(&mut self, case: &DeclaredResource<'_, 'a>) -> Vec<Naming> {
-        let world = self.world;
+        let index = self.index;
         let resource = case.resource();
         let mut namings = Vec::new();
-        if self.draft.links.nodes.of(case.index as usize).iter().all(|on| self.replacement_of(*on).is_none())
+        if self
+            .draft
+            .links
+            .nodes
+            .successors(case.index as usize)
+            .iter()
+            .all(|on| self.replacement_of(*on).is_none())
             || matches!(
-                ResourceKind::of(&resource.type_name, case.node.abilities),
+                ResourceKind::from_type(&resource.type_name, case.node.abilities),
                 ResourceKind::Target | ResourceKind::Generator
             )
         {
@@ -121,7 +127,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {
             for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
-                if let Referent::Node(node) = world.find(case.node.stack, &reference.to)
+                if let Referent::Node(node) = index.find(case.node.stack, &reference.to)
                     && !Path::of([DEPENDS_ON]).contains(path)
                     && self.keeps_name(node, reference, case.is_group())
                     && !self.has_stated_fate(case, node)
@@ -144,10 +150,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn replacement_of(&self, node: u32) -> Option<&Step> {
         let step = self.draft.steps.get(self.draft.planned_outcomes[node as usize]?.step.index())?;
         if !step.may_replace() {
-            return (self.world.node(node).is_group() && replaced_in_group(step).next().is_some())
+            return (self.index.node(node).is_group() && replaced_in_group(step).next().is_some())
                 .then_some(step);
         }
-        let (object, _) = self.world.object_of(node)?;
+        let (object, _) = self.index.object_of(node)?;
         (stricter(object.deletion_policy, step.deletion_policy) == DeletionPolicy::Delete).then_some(step)
     }
 
@@ -156,38 +162,38 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn keeps_name(&self, node: u32, reference: &Ref, is_from_group: bool) -> bool {
         let Some(step) = self.replacement_of(node) else { return false };
         if !step.may_replace() {
-            return self.world.names_replaced_in_group(node, step, reference, is_from_group);
+            return self.index.names_replaced_in_group(node, step, reference, is_from_group);
         }
         let Some(path) = property(reference) else {
             return step.recreates_lost()
                 || self.draft.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);
         };
         let old = self
-            .world
+            .index
             .object_of(node)
             .and_then(|(object, live)| live.at(&path).or_else(|| object.sent.at(&path)));
         let Some(old) = old.map(|old| old.comparable()) else { return false };
         let new = step.after.as_ref().and_then(|after| after.at(&path)?.into_plain());
-        new.map_or(step.recreates_lost(), |new| new == old && self.world.may_be_name(node, &path, &old))
+        new.map_or(step.recreates_lost(), |new| new == old && self.index.may_be_name(node, &path, &old))
     }
 
     /// Whether a resource is known to survive the replacement of another, or follows it already.
     fn has_stated_fate(&self, case: &DeclaredResource<'_, '_>, node: u32) -> bool {
-        let world = self.world;
-        if world.lies_inside(case.node.stack, case.resource(), node) {
+        let index = self.index;
+        if index.lies_inside(case.node.stack, case.resource(), node) {
             return !self.replacement_of(node).is_some_and(Step::recreates_lost);
         }
         let mut fates =
-            world.request.hints.fates(&case.resource().type_name, &world.node(node).resource.type_name);
+            index.request.hints.fates(&case.resource().type_name, &index.node(node).resource.type_name);
         fates.any(|fate| *fate == DependentFate::Survives)
     }
 
     /// Asks a provider which of the names it could not change in place. Without an answer, all count as fixed.
     fn ask_which_are_fixed(&mut self, case: &DeclaredResource<'_, 'a>, namings: &mut [Naming]) {
-        let Some((object, live)) = self.world.object_of(case.index) else { return };
+        let Some((object, live)) = self.index.object_of(case.index) else { return };
         let previous = case.object().map(|object| &object.sent);
         let mut planned = self
-            .consultation
+            .provider_round
             .resolve_quietly(self.draft, case.index, previous, ReferenceValues::Planned)
             .0
             .to_planned();
@@ -195,7 +201,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             let unknown = PlannedLeaf::Unknown { from: vec![naming.reference.clone()], secret: false };
             planned = with_value(&planned, &naming.path, Some(Planned::Leaf(unknown)));
         }
-        let asked = self.consultation.ask(
+        let asked = self.provider_round.ask(
             self.draft,
             case,
             planned,
@@ -247,7 +253,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         step.patch = Patch::AtRuntime;
         let why = format!("names `{named}`, and is updated only if it differs afterwards");
-        step.cause = cause_about(self.world, case.resource(), &why);
+        step.cause = cause_about(self.index, case.resource(), &why);
         true
     }
 
@@ -263,7 +269,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         // A new object gets the declared values at ignored paths.
         step.after = match (&case.node.ignored, case.object()) {
             (Some(_), Some(object)) => Some(
-                self.consultation
+                self.provider_round
                     .resolve_quietly(self.draft, case.index, Some(&object.sent), ReferenceValues::Planned)
                     .0
                     .to_planned(),
@@ -274,12 +280,12 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         step.rereads_after.clone_from(&last.rereads_after);
         let why =
             format!("names `{named}`; it is not deleted, and is created again only if it is lost with that");
-        step.cause = cause_about(self.world, case.resource(), &why);
+        step.cause = cause_about(self.index, case.resource(), &why);
         if let Some(after) = &step.after {
             // Only the provider has a kept secret's plaintext, so it could not be sent for a new object.
             after.for_each_leaf(&mut |path, leaf| {
                 if matches!(leaf, PlannedLeaf::Kept(_)) {
-                    self.found.push(unavailable(self.world, case.resource(), path));
+                    self.found.push(unavailable(self.index, case.resource(), path));
                 }
             });
         }
@@ -290,7 +296,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn reject_possible_loss(&mut self, case: &DeclaredResource<'_, '_>, object: &Object, naming: &Naming) {
         let resource = case.resource();
         let label = &resource.label;
-        let named = &self.world.node(naming.node).resource.label;
+        let named = &self.index.node(naming.node).resource.label;
         let (state, remedy) = match case.policy_for(object) {
             DeletionPolicy::Protect => ("protected", "lift `protect`"),
             DeletionPolicy::Retain => ("retained", "lift `retain`"),
@@ -303,7 +309,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             naming.path
         );
         let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text)
-            .at(declaration_place(self.world, resource))
+            .at(declaration_place(self.index, resource))
             .hint(hint);
         self.found.push(error.detail(DiagnosticDetail::MayBeLost));
     }
@@ -316,7 +322,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         );
         let warning = Diagnostic::warning(ErrorCode::BlockedDeletion, resource.path.clone(), text)
             .refined(ErrorCode::ContentsUnknown)
-            .at(declaration_place(self.world, resource));
+            .at(declaration_place(self.index, resource));
         self.found.push(warning.hint(format!("if it lies inside `{named}`, pass `--replace {label}`")));
     }
 }

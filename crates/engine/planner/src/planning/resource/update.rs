@@ -91,7 +91,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         self.checks().reject_removed_content(case, &change.properties, &patch);
         self.draft.locate(case.resource(), &mut patch);
         let mut step = self.draft.step(case, Action::Update);
-        step.unchanged = self.consultation.unchanged_outputs(case);
+        step.unchanged = self.provider_round.unchanged_outputs(case);
         step.cause = Cause(self.draft.change_links(case, &patch));
         if step.cause.0.is_empty() {
             let why = if patch.is_empty() {
@@ -101,11 +101,11 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             } else {
                 "is changed by its provider"
             };
-            step.cause = cause_about(self.world, case.resource(), why);
+            step.cause = cause_about(self.index, case.resource(), why);
         }
         step.guard = case.unchanged(change.row, change.object);
         if let Guard::Unchanged { baseline, .. } = &mut step.guard
-            && self.obstacles.overlap(self.world, change.object)
+            && self.obstacles.overlap(self.index, change.object)
         {
             // The plan's own delete changes the object first.
             *baseline = None;
@@ -156,9 +156,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Whether a create-only property holds the id of a referenced object, and will refer to a newly created
     /// one.
     fn holds_id_of_recreated(&self, case: &DeclaredResource<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
-        let world = self.world;
-        let referred = || row.references.iter().filter_map(|id| world.row_index.get(id));
-        let objects = || referred().filter_map(|at| world.request.rows[*at].current.as_ref());
+        let index = self.index;
+        let referred = || row.references.iter().filter_map(|id| index.row_index.get(id));
+        let objects = || referred().filter_map(|at| index.request.rows[*at].current.as_ref());
         patch.iter().filter(|operation| operation.immutable).any(|operation| {
             let named = operation.before.as_ref().map(Stored::comparable);
             let anew =
@@ -172,6 +172,6 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         self.draft
             .planned_outcome_of(case, reference)
             .is_some_and(|planned_outcome| planned_outcome.identity == NativeIdEffect::Changes)
-            || Draws::new(self.draft, self.consultation.foreseen()).reach(case.node.stack, reference)
+            || Draws::new(self.draft, self.provider_round.foreseen()).reach(case.node.stack, reference)
     }
 }

@@ -211,7 +211,7 @@ impl WrittenResource {
                 awaited: Vec::new(),
                 rewrites: false,
                 draw_reason: None,
-                stand_in: None,
+                dummy_value: None,
                 publishes: false,
             },
         }

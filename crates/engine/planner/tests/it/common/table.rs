@@ -34,7 +34,7 @@ pub fn row(title: &'static str, desired: Json, sent: Json, verdict: &'static str
 }
 
 impl Row {
-    pub fn of(self, type_name: &'static str) -> Self {
+    pub fn with_type(self, type_name: &'static str) -> Self {
         Self { type_name, ..self }
     }
 

@@ -1,10 +1,10 @@
 //! Inline tools, which are defined within an agent's `tool_bindings`. The REST API accepts them, and source files
 //! (templates and formae) do not.
 
-use crate::bag::{Completeness, check_bag};
 use crate::definition::TypeEntry;
 use crate::findings::Findings;
 use crate::node::Node;
+use crate::properties::{Completeness, check_properties};
 use crate::references::Reference;
 use crate::types::check_known;
 use formwork_core_model::{ErrorCode, Json, Path};
@@ -53,7 +53,7 @@ pub(super) fn check(
     let mut own = Findings::default();
     // The schema is checked only if no part of the tool is an expression.
     if tool.json().is_some() {
-        check_bag(tool_type, tool, Completeness::Whole, &mut own);
+        check_properties(tool_type, tool, Completeness::Whole, &mut own);
     }
     tool_type.kind().check(tool, &mut own);
     findings.nest(&at.key("tool"), own);

@@ -333,8 +333,9 @@ fn check_output_schema(properties: Node<'_>, findings: &mut Findings) {
     let Some(schema) = properties.member("output_schema") else { return };
     let bad_type =
         schema.member("type").is_some_and(|kind| !kind.is_expression() && kind.text() != Some("object"));
-    let bad_properties =
-        schema.member("properties").is_some_and(|bag| !bag.is_expression() && !bag.is_object());
+    let bad_properties = schema
+        .member("properties")
+        .is_some_and(|properties| !properties.is_expression() && !properties.is_object());
     if bad_type || bad_properties {
         findings.coded(
             ErrorCode::InvalidOutputSchema,

@@ -5,13 +5,13 @@
 
 use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
 use crate::automation::queue::{self, Kind};
-use crate::bag::{Completeness, check_bag};
 use crate::definition::PlatformCatalog;
 use crate::document::{Document, FILE_DOCUMENT};
 use crate::draft::CHANGED_BY;
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::node::Node;
+use crate::properties::{Completeness, check_properties};
 use crate::rewrite::{clear, rewrite};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, UnreadableRecord, encode_over};
@@ -61,7 +61,7 @@ pub struct Ingestion {
 
 impl Ingestion {
     /// The state of a document; `None` if it was created from a text.
-    pub fn of(document: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
+    pub fn from_document(document: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
         Option::deserialize(&document.doc["system"][STATE])
             .map_err(|_| UnreadableRecord::at(document, "system.ingestion"))
     }
@@ -118,7 +118,7 @@ impl Ingestion {
         key: &InstanceKey,
         document: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
-        let mut system = Document::of(document)?.system;
+        let mut system = Document::from_object(document)?.system;
         self.put(tx, &document.id, &mut system)?;
         rewrite(tx, catalog, key, document, |stored| stored.system = system)
     }
@@ -128,7 +128,7 @@ impl Ingestion {
 pub(crate) fn check(catalog: &PlatformCatalog, properties: &Json) -> Result<(), DomainError> {
     let entry = catalog.require("document")?;
     let mut findings = Findings::default();
-    check_bag(entry, Node::Plain(properties), Completeness::Partial, &mut findings);
+    check_properties(entry, Node::Plain(properties), Completeness::Partial, &mut findings);
     entry.kind().check(Node::Plain(properties), &mut findings);
     Ok(findings.refuse()?)
 }
@@ -203,7 +203,7 @@ pub(crate) fn finish(
     state: &Ingestion,
 ) -> Result<StoredObject, DomainError> {
     check(catalog, changes)?;
-    let mut stored = Document::of(document)?;
+    let mut stored = Document::from_object(document)?;
     let changes = changes.as_object().cloned().unwrap_or_default();
     for (name, value) in changes.into_iter().chain([(CONTENT.to_owned(), Json::String(text))]) {
         clear(&mut stored, &name);

@@ -52,8 +52,18 @@ static DEPENDENTS: [Dependents; 1] =
 
 static EXTRAS: [Extra; 11] = [
     queued::SHOWN,
-    Extra { name: PINNED, kind: "integer", nullable: true, value: |system| queued::of(system, PINNED) },
-    Extra { name: ITEMS, kind: "integer", nullable: false, value: |system| queued::of(system, ITEMS) },
+    Extra {
+        name: PINNED,
+        kind: "integer",
+        nullable: true,
+        value: |system| queued::system_member(system, PINNED),
+    },
+    Extra {
+        name: ITEMS,
+        kind: "integer",
+        nullable: false,
+        value: |system| queued::system_member(system, ITEMS),
+    },
     shown!("completed_count", "integer"),
     shown!("errored_count", "integer"),
     shown!("passed", "boolean"),
@@ -123,7 +133,7 @@ impl PlatformType for EvalRun {
         queued::queue(context.system);
         let id = context.after.get("eval_id").and_then(Json::as_str).unwrap_or_default();
         let Some(eval) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
-        let eval = Document::of(&eval)?;
+        let eval = Document::from_object(&eval)?;
         let named = |name: &str| eval.properties.get(name).and_then(Json::as_str).unwrap_or_default();
         let items = count(tx, context.project, named("dataset_id"))?;
         if items == 0 {

@@ -173,9 +173,9 @@ fn is_share(value: Node<'_>) -> bool {
 }
 
 /// Reports a member that is known to be a number outside 0 to 1.
-pub(super) fn check_share(bag: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
+pub(super) fn check_share(properties: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let wrong = |value: Node<'_>| value.json().is_some_and(Json::is_number) && !is_share(value);
-    if bag.member(name).is_some_and(wrong) {
+    if properties.member(name).is_some_and(wrong) {
         let path = at.key(name);
         let message = format!("`{path}` must be a number from 0 to 1");
         findings.error(ErrorCode::InvalidValue, path, message);

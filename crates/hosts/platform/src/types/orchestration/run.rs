@@ -122,8 +122,8 @@ impl PlatformType for OrchestrationRun {
         queued::queue(context.system);
         let id = context.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
         if let Some(orchestration) = tx.get(id)? {
-            let system = Document::of(&orchestration)?.system;
-            context.system.insert(PINNED.to_owned(), queued::of(&system, VERSION));
+            let system = Document::from_object(&orchestration)?.system;
+            context.system.insert(PINNED.to_owned(), queued::system_member(&system, VERSION));
             context.system.insert(CHECKS_STATE.to_owned(), system.contains_key(CHECKS_STATE).into());
         }
         Ok(())

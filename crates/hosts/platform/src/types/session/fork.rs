@@ -2,13 +2,13 @@
 //! shared; messages are copied under new ids.
 
 use super::CONVERSATION_ID;
-use crate::bag::Completeness;
 use crate::definition::Act;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::node::Node;
+use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::route::{ActionField, RelatedList};
 use crate::types::message;
@@ -59,7 +59,7 @@ pub(super) static FIELDS: [ActionField; 6] = [
 
 /// `POST …/fork`: creates the new session, copies the messages into it, and returns it.
 pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    let session = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
+    let session = Document::from_object(&act.object)?.open_whole(act.key, &act.object.id)?;
     let (said, total) = messages(tx, &act.object)?;
     let position = copied(act.body, total)?;
     if position > said.len() {
@@ -82,7 +82,7 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     let made = create_session(tx, act, properties, secrets)?;
     let conversation = made.doc["system"][CONVERSATION_ID].as_str().unwrap_or_default();
     for original in &said[..position] {
-        let mut stored = Document::of(original)?;
+        let mut stored = Document::from_object(original)?;
         // A copy of a copy keeps the id of the first original.
         stored.system.entry(message::COPIED_FROM).or_insert_with(|| json!(original.id));
         let mut content = stored.open_whole(act.key, &original.id)?;
@@ -147,7 +147,8 @@ fn messages(
     tx: &mut dyn DomainTx,
     session: &StoredObject,
 ) -> Result<(Vec<StoredObject>, usize), DomainError> {
-    let conversation = Document::of(session)?.system.get(CONVERSATION_ID).cloned().unwrap_or_default();
+    let conversation =
+        Document::from_object(session)?.system.get(CONVERSATION_ID).cloned().unwrap_or_default();
     let page =
         tx.list(&linked(session, "message", CONVERSATION_ID, conversation.as_str().unwrap_or_default()))?;
     Ok((page.items, page.total))

@@ -3,13 +3,13 @@
 mod fork;
 
 use super::{check_text_members, tool::is_header_name};
-use crate::bag::Completeness;
 use crate::definition::{Act, Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::node::Node;
+use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::tags;
@@ -304,7 +304,7 @@ fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<()
 
 /// Whether a session is with this agent, and is neither closed nor expired.
 fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Result<bool, DomainError> {
-    let session = Document::of(session)?;
+    let session = Document::from_object(session)?;
     let of = |name: &str| session.properties.get(name).and_then(Json::as_str);
     let expired = expires(&session).is_some_and(|end| end < now);
     Ok(of("agent_id") == Some(agent_id) && of("status") == Some("open") && !expired)

@@ -11,13 +11,13 @@ use crate::automation::{
     events::{Event, emit},
     queue::{self, Kind},
 };
-use crate::bag::Completeness;
 use crate::body;
 use crate::caller::CallerKind;
 use crate::definition::{Act, PlatformCatalog};
 use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::ids::new_id;
 use crate::marks::{PAUSED, marked};
+use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::view::{self, iso};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
@@ -58,8 +58,8 @@ pub(crate) fn place(
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let machine = WorkflowVersion::of(tx, key, task)?;
-    let mut task_state = TaskState::of(task)?;
+    let machine = WorkflowVersion::load(tx, key, task)?;
+    let mut task_state = TaskState::from_task(task)?;
     // Otherwise creating a task in a state would bypass the guards that lead to it.
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
@@ -171,7 +171,7 @@ fn begin(task_state: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) 
 
 /// Whether a task is in a state whose action an earlier version, or the pause after it, did not run.
 pub fn is_held(task: &StoredObject) -> bool {
-    TaskState::of(task).is_ok_and(|task_state| {
+    TaskState::from_task(task).is_ok_and(|task_state| {
         task_state.automation_status.is_none() && !task_state.automation_error.is_null()
     })
 }
@@ -184,8 +184,8 @@ pub(crate) fn start_held(
     task: &StoredObject,
     caller: Json,
 ) -> Result<StoredObject, DomainError> {
-    let machine = WorkflowVersion::of(tx, key, task)?;
-    let mut task_state = TaskState { caller: EncodedCaller(caller), ..TaskState::of(task)? };
+    let machine = WorkflowVersion::load(tx, key, task)?;
+    let mut task_state = TaskState { caller: EncodedCaller(caller), ..TaskState::from_task(task)? };
     begin(&mut task_state, &machine, tx.now()?);
     task_state.schedule(tx, &task.id)?;
     task_state.store(tx, catalog, key, task)
@@ -246,7 +246,7 @@ pub(crate) fn abandon(
     key: &InstanceKey,
     task: &StoredObject,
 ) -> Result<(), DomainError> {
-    let task_state = TaskState::of(task)?;
+    let task_state = TaskState::from_task(task)?;
     queue::remove(tx, &task.id)?;
     task_state
         .awaited_run()
@@ -288,7 +288,7 @@ pub(crate) fn discard(
     error: Json,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut task_state = TaskState { stalls_at: None, approvals: Vec::new(), ..TaskState::of(task)? };
+    let mut task_state = TaskState { stalls_at: None, approvals: Vec::new(), ..TaskState::from_task(task)? };
     let run = task_state.awaited_run().map(str::to_owned);
     if task_state.attempt.take().is_some() {
         task_state.automation_status = Some(Automation::Failed);

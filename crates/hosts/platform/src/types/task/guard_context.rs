@@ -31,7 +31,7 @@ pub fn task_data(id: &str, properties: &Json, task_state: &TaskState) -> Json {
 }
 
 /// The data for an open task with these properties that is about to leave its state.
-pub(super) fn of(id: &str, properties: &Json, task_state: &TaskState, request: &Move) -> Json {
+pub(super) fn build(id: &str, properties: &Json, task_state: &TaskState, request: &Move) -> Json {
     json!({
         "task": task_data(id, properties, task_state),
         "transition": { "name": request.transition },

@@ -1,11 +1,11 @@
 //! The history of a task.
 
 use super::transition::Mover;
-use crate::bag::Completeness;
 use crate::definition::{Definition, PlatformCatalog, PlatformType};
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
+use crate::properties::Completeness;
 use crate::route::{RestParent, RestRoute};
 use formwork_core_model::{ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};

@@ -51,7 +51,7 @@ pub(super) struct Transition<'a> {
 
 impl WorkflowVersion {
     /// The workflow that a task goes by.
-    pub fn of(tx: &mut dyn DomainTx, key: &InstanceKey, task: &StoredObject) -> Result<Self, DomainError> {
+    pub fn load(tx: &mut dyn DomainTx, key: &InstanceKey, task: &StoredObject) -> Result<Self, DomainError> {
         let project = task.project.as_ref().ok_or_else(|| DomainError::NotFound { id: task.id.clone() })?;
         let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
         Self::pinned(
@@ -75,7 +75,7 @@ impl WorkflowVersion {
     ) -> Result<Self, DomainError> {
         let found = tx.get(workflow)?.filter(|object| object.project.as_ref() == Some(project));
         let object = found.ok_or_else(|| missing(workflow))?;
-        let version = Document::of(&object)?.system.get(VERSION).and_then(Json::as_u64).unwrap_or(1);
+        let version = Document::from_object(&object)?.system.get(VERSION).and_then(Json::as_u64).unwrap_or(1);
         Self::pinned(tx, key, project, workflow, version)
     }
 
@@ -93,9 +93,10 @@ impl WorkflowVersion {
         let unique = UniqueKey { key: VERSION.to_owned(), value: format!("{workflow}:{version}") };
         let found: Option<StoredObject> = tx.find(Some(project), "workflow_version", &unique)?;
         let record = found.ok_or_else(|| missing(workflow))?;
-        let opened = Document::of(&record)?.open_whole(key, &record.id)?;
+        let opened = Document::from_object(&record)?.open_whole(key, &record.id)?;
         let properties = opened.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
-        let system = tx.get(workflow)?.as_ref().map(Document::of).transpose()?.unwrap_or_default().system;
+        let system =
+            tx.get(workflow)?.as_ref().map(Document::from_object).transpose()?.unwrap_or_default().system;
         // The pause after an upgrade is marked on the workflow itself, not on its versions.
         let acts = pause::acts_at(&system, version);
         Ok(Self { version, properties: Secret::new(properties), secrets: opened.secrets, acts })

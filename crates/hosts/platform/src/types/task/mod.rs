@@ -85,11 +85,26 @@ static EXTRAS: [Extra; 10] = [
         name: "pending_transition",
         kind: "string",
         nullable: true,
-        value: |system| queued::of(system, "gate")["transition"].clone(),
+        value: |system| queued::system_member(system, "gate")["transition"].clone(),
     },
-    Extra { name: STATE, kind: "string", nullable: false, value: |system| queued::of(system, STATE) },
-    Extra { name: STATUS, kind: "string", nullable: false, value: |system| queued::of(system, STATUS) },
-    Extra { name: PINNED, kind: "integer", nullable: false, value: |system| queued::of(system, PINNED) },
+    Extra {
+        name: STATE,
+        kind: "string",
+        nullable: false,
+        value: |system| queued::system_member(system, STATE),
+    },
+    Extra {
+        name: STATUS,
+        kind: "string",
+        nullable: false,
+        value: |system| queued::system_member(system, STATUS),
+    },
+    Extra {
+        name: PINNED,
+        kind: "integer",
+        nullable: false,
+        value: |system| queued::system_member(system, PINNED),
+    },
 ];
 
 impl PlatformType for Task {
@@ -157,7 +172,7 @@ impl PlatformType for Task {
         context: &mut WriteContext<'_>,
     ) -> Result<(), DomainError> {
         // An approver decides on the payload that the task had when the approval was asked for.
-        if let Some(approval) = queued::of(context.system, "gate")["approval_id"].as_str()
+        if let Some(approval) = queued::system_member(context.system, "gate")["approval_id"].as_str()
             && context.changes("payload")
         {
             let message = format!(
@@ -179,8 +194,8 @@ impl PlatformType for Task {
 
     /// Indexes an open task under its workflow, and under the run or approval that it waits for.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let dispatch = queued::of(system, "active_dispatch");
-        let gate = queued::of(system, "gate");
+        let dispatch = queued::system_member(system, "active_dispatch");
+        let gate = queued::system_member(system, "gate");
         let run = if dispatch["status"] == "running" { dispatch["id"].as_str() } else { None };
         let awaited = run.into_iter().chain(gate["approval_id"].as_str());
         let awaited = awaited.map(|to| Link { field: AWAITS.to_owned(), to: to.to_owned() });

@@ -161,7 +161,7 @@ pub struct TaskState {
 
 impl TaskState {
     /// The system part of a stored task.
-    pub fn of(task: &StoredObject) -> Result<Self, DomainError> {
+    pub fn from_task(task: &StoredObject) -> Result<Self, DomainError> {
         Self::deserialize(&task.doc["system"]).map_err(|error| DomainError::Fault(Box::new(error)))
     }
 

@@ -4,12 +4,12 @@ use super::entering::enter;
 use super::machine::WorkflowVersion;
 use super::state::{EncodedCaller, Gate, Principal, Status, TaskState, announce, sealed};
 use super::{guard_context, history, resolve_alias};
-use crate::bag::Completeness;
 use crate::definition::{Act, PlatformCatalog};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::json_logic;
+use crate::properties::Completeness;
 use crate::route::ActionField;
 use crate::view::representation;
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Kind};
@@ -104,7 +104,11 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         "Transition '{}' requires approval, which a server without agents cannot ask for.",
         request.transition
     );
-    Err(conflict(&WorkflowVersion::of(tx, act.key, &act.object)?, &TaskState::of(&act.object)?, message))
+    Err(conflict(
+        &WorkflowVersion::load(tx, act.key, &act.object)?,
+        &TaskState::from_task(&act.object)?,
+        message,
+    ))
 }
 
 /// The refusal of a transition, with the task's state and the transitions that are possible from it.
@@ -123,8 +127,8 @@ pub(crate) fn transition(
     task: &StoredObject,
     request: &Move,
 ) -> Result<Moved, DomainError> {
-    let machine = WorkflowVersion::of(tx, key, task)?;
-    let task_state = TaskState::of(task)?;
+    let machine = WorkflowVersion::load(tx, key, task)?;
+    let task_state = TaskState::from_task(task)?;
     let id = &task.id;
     let name = &*request.transition;
     let from = task_state.state.clone();
@@ -154,7 +158,7 @@ pub(crate) fn transition(
         return Err(conflict(&machine, &task_state, message));
     }
     history::check_comment(request.comment.as_deref())?;
-    let mut properties = Document::of(task)?.open_whole(key, &task.id)?.properties.expose().clone();
+    let mut properties = Document::from_object(task)?.open_whole(key, &task.id)?.properties.expose().clone();
     // The guard reads the changed payload, which is not stored yet.
     if let Some(changes) = &request.payload {
         properties["payload"] = merged(&properties, changes);
@@ -166,7 +170,7 @@ pub(crate) fn transition(
     }
     let verdict = definition
         .guard
-        .map(|guard| json_logic::holds(guard, &guard_context::of(id, &properties, &task_state, request)));
+        .map(|guard| json_logic::holds(guard, &guard_context::build(id, &properties, &task_state, request)));
     let problem = match verdict {
         None | Some(Ok(true)) => None,
         Some(Ok(false)) => Some("does not hold".to_owned()),
@@ -207,7 +211,8 @@ pub(crate) fn write_payload(
     changes: &Map<String, Json>,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let payload = merged(Document::of(task)?.open_whole(key, &task.id)?.properties.expose(), changes);
+    let payload =
+        merged(Document::from_object(task)?.open_whole(key, &task.id)?.properties.expose(), changes);
     let given = WriteInput::plain(json!({ "payload": payload }), Completeness::Partial, actor);
     draft::update(tx, catalog, catalog.require(&task.type_name)?, key, task.clone(), &given)
 }
@@ -221,7 +226,7 @@ pub(crate) fn hold(
     request: Move,
     approval_id: String,
 ) -> Result<StoredObject, DomainError> {
-    let task_state = TaskState::of(task)?;
+    let task_state = TaskState::from_task(task)?;
     let Move { transition, payload, by, .. } = request;
     let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
     let gate = Gate {
@@ -249,7 +254,7 @@ pub(crate) fn approve(
     task: &StoredObject,
     approver: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut task_state = TaskState::of(task)?;
+    let mut task_state = TaskState::from_task(task)?;
     // The wait is cleared and stored first, because `transition` refuses a task that waits.
     let Some(gate) = task_state.gate.take() else { return Ok(()) };
     let task = task_state.store(tx, catalog, key, task)?;
@@ -291,7 +296,7 @@ pub(crate) fn release(
     why: &str,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let task_state = TaskState { gate: None, ..TaskState::of(task)? };
+    let task_state = TaskState { gate: None, ..TaskState::from_task(task)? };
     let task = task_state.store(tx, catalog, key, task)?;
     let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
     let entry =

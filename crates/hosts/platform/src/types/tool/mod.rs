@@ -262,8 +262,8 @@ fn credential_paths(tool: Node<'_>) -> Vec<Path> {
 }
 
 /// Adds the paths of an object's members that hold credentials, except those named in `public`.
-fn collect_credentials(bag: Node<'_>, at: &Path, public: &[&str], paths: &mut Vec<Path>) {
-    let members = bag.members().into_iter().filter(|(name, _)| !public.contains(name));
+fn collect_credentials(properties: Node<'_>, at: &Path, public: &[&str], paths: &mut Vec<Path>) {
+    let members = properties.members().into_iter().filter(|(name, _)| !public.contains(name));
     paths.extend(members.filter(|(_, value)| is_credential(*value)).map(|(name, _)| at.key(name)));
 }
 

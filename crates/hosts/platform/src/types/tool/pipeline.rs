@@ -61,8 +61,8 @@ fn report(message: impl Into<String>, findings: &mut Findings) {
 }
 
 /// Reports unknown members of an object in a pipeline.
-fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
-    check_known_as(ErrorCode::PipelineInvalidStep, bag, fields, at, findings);
+fn known(properties: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
+    check_known_as(ErrorCode::PipelineInvalidStep, properties, fields, at, findings);
 }
 
 /// Checks that steps have unique ids and a tool, and that expressions refer only to earlier steps.

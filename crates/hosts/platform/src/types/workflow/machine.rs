@@ -20,7 +20,7 @@ pub(super) struct Names<'a> {
 
 impl<'a> Names<'a> {
     /// Reads the names of a list; `None` is a list that is not known.
-    fn of(list: Option<Node<'a>>) -> Self {
+    fn from_list(list: Option<Node<'a>>) -> Self {
         let mut names = Self { known: BTreeSet::new(), open: list.is_none_or(|list| !list.is_array()) };
         for entry in list.map(Node::items).unwrap_or_default() {
             match entry.member("name").and_then(Node::text) {
@@ -43,8 +43,8 @@ impl<'a> Names<'a> {
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     let states = properties.member("states");
     let transitions = properties.member("transitions");
-    let state_names = Names::of(states);
-    let transition_names = Names::of(transitions);
+    let state_names = Names::from_list(states);
+    let transition_names = Names::from_list(transitions);
     if let Some(states) = states.filter(|states| states.is_array()) {
         check_initial(states, findings);
         each_named(states, "State", "states", findings, &mut |state, name, at, findings| {
@@ -69,8 +69,8 @@ pub(super) fn report(findings: &mut Findings, code: ErrorCode, path: Path, messa
 }
 
 /// Reports unknown members of an object.
-pub(super) fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
-    check_known_as(INVALID, bag, fields, at, findings);
+pub(super) fn known(properties: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
+    check_known_as(INVALID, properties, fields, at, findings);
 }
 
 /// Checks that there is exactly one initial state, unless an expression leaves that open.

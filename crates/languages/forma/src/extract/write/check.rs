@@ -36,10 +36,10 @@ const MAX_ERRORS: usize = 10;
 /// `evaluator` must resolve what the forma imports, for modules under [`SCHEME`].
 pub fn write_checked(request: &ExtractRequest<'_>, evaluator: &dyn Fn() -> EvaluatorBuilder) -> Extracted {
     let mut extracted = attempt(request, &MismatchedPaths::new());
-    let mut findings = CheckResult::of(request, &extracted, evaluator());
+    let mut findings = CheckResult::new(request, &extracted, evaluator());
     if !findings.mismatched_paths.is_empty() {
         extracted = attempt(request, &findings.mismatched_paths);
-        findings = CheckResult::of(request, &extracted, evaluator());
+        findings = CheckResult::new(request, &extracted, evaluator());
     }
     extracted.reports.extend(findings.reports);
     extracted.reports.extend(deletions(&extracted.reports, request.resources));
@@ -88,7 +88,7 @@ struct CheckResult {
 
 impl CheckResult {
     /// Evaluates an extract, and compares each of its declarations with the request.
-    fn of(request: &ExtractRequest<'_>, extracted: &Extracted, evaluator: EvaluatorBuilder) -> Self {
+    fn new(request: &ExtractRequest<'_>, extracted: &Extracted, evaluator: EvaluatorBuilder) -> Self {
         let mut findings = Self::default();
         match evaluated(extracted, evaluator) {
             Err(error) => findings.invalid("main.pkl", error.lines().next().unwrap_or_default()),
@@ -215,7 +215,8 @@ impl CheckResult {
                 self.reports.push(found.report(String::new(), Loss::Differs, message));
             }
             let schema = &written.schema.schema;
-            let fields = fields.entry(std::ptr::from_ref(schema)).or_insert_with(|| Fields::of(schema));
+            let fields =
+                fields.entry(std::ptr::from_ref(schema)).or_insert_with(|| Fields::from_schema(schema));
             // An unmanaged resource's values were read from its provider, and not declared.
             let is_read = found.managed_stack().is_none();
             let comparison = Comparison { schema: Some((fields, &schema.hints)), is_read };

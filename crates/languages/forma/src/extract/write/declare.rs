@@ -52,7 +52,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &Mismatch
     let index = Index::new(request.packages);
     let mut reports = Vec::new();
     let resources = sorted(request, &index, &mut reports);
-    let places = StacksAndTargets::of(request, &resources);
+    let places = StacksAndTargets::new(request, &resources);
     let mut symbols = Symbols::new(request.formae);
     // Give everything a symbol before writing anything, so that references can point in any direction.
     let mut known = places.known(&mut symbols, request);
@@ -121,7 +121,7 @@ struct StacksAndTargets {
 
 impl StacksAndTargets {
     /// Collects the request's stacks and targets, and adds those that only its resources name.
-    fn of(request: &ExtractRequest<'_>, resources: &[Resource<'_>]) -> Self {
+    fn new(request: &ExtractRequest<'_>, resources: &[Resource<'_>]) -> Self {
         let is_managed = |stack: &&FoundStack| *stack.label != *UNMANAGED;
         let mut stacks: BTreeMap<Arc<str>, Option<FoundStack>> = request
             .stacks

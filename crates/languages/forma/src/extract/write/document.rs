@@ -27,7 +27,7 @@ pub fn declarable(
 ) -> Vec<FoundResource> {
     let fields = ByType::new(types, |descriptor| {
         if descriptor.schema.extractable {
-            Extractable::Yes(Fields::of(&descriptor.schema))
+            Extractable::Yes(Fields::from_schema(&descriptor.schema))
         } else {
             Extractable::No
         }
@@ -107,7 +107,7 @@ pub fn document(
         })
     });
     let resources = labelled(request.resources.iter(), request.new_stack, reports);
-    let adopted = Adopted::of(&resources);
+    let adopted = Adopted::from_resources(&resources);
     let mut forma = places(request, &resources, &adopted);
     for Resource { found, stack, label, alias } in &resources {
         report_secrets(found, reports);
@@ -197,7 +197,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
 struct Adopted<'a>(HashMap<(&'a TypeName, &'a str), Option<&'a Resource<'a>>>);
 
 impl<'a> Adopted<'a> {
-    fn of(resources: &'a [Resource<'a>]) -> Self {
+    fn from_resources(resources: &'a [Resource<'a>]) -> Self {
         let mut all = HashMap::new();
         for resource in resources.iter().filter(|resource| resource.found.managed_stack().is_none()) {
             let key = (&resource.found.type_name, resource.found.label.as_str());

@@ -19,7 +19,7 @@ enum Elements {
 
 impl Elements {
     /// Classifies the elements of a type, given as source text; `None` unless it is or allows a `Listing`.
-    fn of(written: &str) -> Option<Self> {
+    fn parse(written: &str) -> Option<Self> {
         let arguments =
             alternatives(written).into_iter().find_map(|member| member.strip_prefix("Listing<"))?;
         let element = arguments.rsplit_once('>')?.0;
@@ -56,7 +56,7 @@ impl Walk<'_, '_, '_> {
             Some(written) => vec![module.ast[written].span.text(&module.text).to_owned()],
             None => self.session.declared_types(block),
         };
-        let elements = types.iter().filter_map(|written| Elements::of(written)).max();
+        let elements = types.iter().filter_map(|written| Elements::parse(written)).max();
         let code = code_at(place);
         // A list was given either a property (`name = …`) or an entry with a string key.
         let is_named = match detail {

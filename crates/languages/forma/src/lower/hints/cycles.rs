@@ -37,7 +37,7 @@ struct PropertyUse {
 
 impl PropertyUse {
     /// Resolves a name; `None` unless it means a property.
-    fn of(module: &Rc<Module>, name: Name) -> Option<Self> {
+    fn from_name(module: &Rc<Module>, name: Name) -> Option<Self> {
         let mut bindings = module.bindings(module.name(name), name.span.start).into_iter();
         let property = bindings.next().filter(|binding| matches!(binding.kind, Kind::Property { .. }))?;
         let hidden = bindings.find(|binding| !binding.span.contains(name.span.start));
@@ -46,7 +46,7 @@ impl PropertyUse {
 
     /// A name within a span that is inside the property which it means. One that hides another is preferred.
     fn of_itself(module: &Rc<Module>, span: pkl_parser::Span) -> Option<Self> {
-        let uses = module.names_in(span).take(MAX_NAMES).filter_map(|name| Self::of(module, name));
+        let uses = module.names_in(span).take(MAX_NAMES).filter_map(|name| Self::from_name(module, name));
         uses.filter(Self::is_of_itself).min_by_key(|name_use| name_use.hidden.is_none())
     }
 
@@ -72,7 +72,7 @@ impl PropertyUse {
         let others = names.filter(|name| {
             module.name(*name) == self.text() && !self.property.span.contains(name.span.start)
         });
-        let uses = others.take(MAX_USES).filter_map(|name| Self::of(module, name));
+        let uses = others.take(MAX_USES).filter_map(|name| Self::from_name(module, name));
         let same = uses.filter(|other| other.property.at == self.property.at && other.name != self.name);
         let mut lines: Vec<usize> = same.map(|other| module.line(other.name.span.start)).collect();
         lines.sort_unstable();
@@ -187,7 +187,7 @@ impl Walk<'_, '_, '_> {
         let module = self.module_at(&frame.place)?;
         let offset = module.offset(frame.place.line, frame.place.column);
         let name = module.names_in(pkl_parser::Span::new(offset, offset.saturating_add(1))).next();
-        Some(Step { frame, offset, begins_with: name.and_then(|name| PropertyUse::of(&module, name)) })
+        Some(Step { frame, offset, begins_with: name.and_then(|name| PropertyUse::from_name(&module, name)) })
     }
 
     /// Finds the cycle in a trace: it runs from a read to the frame of the property that is read.

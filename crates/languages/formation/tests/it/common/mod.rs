@@ -96,7 +96,7 @@ impl Catalog for TestCatalog {
 }
 
 impl TestCatalog {
-    pub(crate) fn of(types: Vec<TestType>) -> Self {
+    pub(crate) fn from_types(types: Vec<TestType>) -> Self {
         Self(
             types
                 .into_iter()
@@ -163,7 +163,7 @@ pub(crate) fn catalog() -> TestCatalog {
         ],
     );
     channel.capabilities.replacement = Replacement::Discovered;
-    TestCatalog::of(vec![agent, provider, route, tool, secret, memory, webhook, channel])
+    TestCatalog::from_types(vec![agent, provider, route, tool, secret, memory, webhook, channel])
 }
 
 /// A rule no schema can say: where the URL of a tool is known, it begins with `http`.

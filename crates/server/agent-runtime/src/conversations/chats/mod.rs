@@ -33,7 +33,7 @@ struct ChatSettings {
 
 impl ChatSettings {
     /// Decrypts and parses the properties of a chat or provider.
-    fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
+    fn from_record(runtime: &Runtime, record: &Record) -> Result<Self> {
         record.parse(runtime.open(record)?.expose())
     }
 }
@@ -73,7 +73,7 @@ async fn provider_of(
     let mut providers = runtime.list(&project, "ai_provider", None, MOST_PROVIDERS).await?;
     if providers.len() > 1 {
         providers.retain(|provider| {
-            ChatSettings::of(runtime, provider).is_ok_and(|stored| stored.default_model == model)
+            ChatSettings::from_record(runtime, provider).is_ok_and(|stored| stored.default_model == model)
         });
     }
     let [provider] = <[Record; 1]>::try_from(providers).map_err(|_| {
@@ -87,14 +87,14 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let body = call.body::<Body>()?;
     let (target, permit, model) = Box::pin(target(&runtime, &caller, &body)).await?;
-    let stored = ChatSettings::of(&runtime, &target)?;
+    let stored = ChatSettings::from_record(&runtime, &target)?;
     let ai_provider_id =
         if target.type_name == "chat" { stored.ai_provider_id } else { Some(target.id.clone()) };
     let binding = Binding { ai_provider_id, model_route_id: None, model: model.or(stored.model) };
     let streams = body.stream;
     let include_usage =
         body.stream_options.as_ref().is_some_and(|options| options.include_usage == Some(true));
-    let models = Models::of(&runtime, &target.project, &binding).await?;
+    let models = Models::from_binding(&runtime, &target.project, &binding).await?;
     let prompt = Box::pin(body.prompt(&runtime, &caller, &target.project, stored.instructions)).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;
     let attribution = Attribution::new(&caller, &target.project);

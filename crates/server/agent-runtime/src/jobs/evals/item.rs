@@ -138,7 +138,7 @@ async fn run_scorer(
             let mut input = preset_parameters.clone().unwrap_or_default();
             input.extend(json!(case).as_object().cloned().unwrap_or_default());
             let call = Invocation { action: action.clone(), input: input.into(), idempotency_key: Some(key) };
-            (*pass_threshold, Reply::of(call_tool(runtime, caller, project, tool_id, call).await?))
+            (*pass_threshold, Reply::from_json(call_tool(runtime, caller, project, tool_id, call).await?))
         }
         Scorer::EmbeddingSimilarity { pass_threshold } => {
             let expected = case.expected.as_deref();

@@ -21,7 +21,7 @@ pub(super) struct Reply {
 
 impl Reply {
     /// Parses an assessment. Anything but an object gives an empty one.
-    pub(super) fn of(reply: Json) -> Self {
+    pub(super) fn from_json(reply: Json) -> Self {
         Some(reply)
             .filter(Json::is_object)
             .and_then(|object| Self::deserialize(object).ok())
@@ -91,7 +91,7 @@ pub(super) fn judge_reply(text: &str) -> Result<Reply> {
     let reply =
         first.and_then(Result::ok).ok_or_else(|| failed("The judge did not answer with a JSON object"))?;
     // The threshold decides, not the judge.
-    Ok(Reply { passed: Json::Null, ..Reply::of(reply) })
+    Ok(Reply { passed: Json::Null, ..Reply::from_json(reply) })
 }
 
 /// Converts an assessment `{score, passed, reasoning}` to a score. Without `passed`, the threshold decides.
@@ -244,7 +244,7 @@ mod tests {
             judge_reply("```json\n{\"score\": 0.4, \"passed\": true}\n``` So {there}.").expect("JSON");
         assert!(!from_reply(&judge, Some(0.5), &reply).expect("a score").passed);
         assert!(
-            from_reply(&judge, Some(0.5), &Reply::of(json!({ "score": 7 }))).is_err()
+            from_reply(&judge, Some(0.5), &Reply::from_json(json!({ "score": 7 }))).is_err()
                 && judge_reply("good").is_err()
         );
     }

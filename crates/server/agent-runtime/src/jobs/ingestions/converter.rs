@@ -104,7 +104,7 @@ async fn of_agent(
     file: &Source,
 ) -> Result<String> {
     let is_pdf = file.bytes.starts_with(b"%PDF-");
-    let seen = if is_pdf { Some(Image::pdf(&file.bytes)) } else { Image::of(&file.bytes).ok() };
+    let seen = if is_pdf { Some(Image::pdf(&file.bytes)) } else { Image::from_bytes(&file.bytes).ok() };
     let message = if let Some(image) = seen
         && !file.content_type.starts_with("text/")
     {
@@ -140,7 +140,8 @@ async fn authenticate(runtime: &Runtime, call: &Call, purpose: Purpose) -> Resul
             "The token is not valid for this address.",
         ));
     }
-    let document = runtime.reader.object(call.id(0)).await?.and_then(Record::of).ok_or_else(ended)?;
+    let document =
+        runtime.reader.object(call.id(0)).await?.and_then(Record::from_object).ok_or_else(ended)?;
     open_attempt(&document, attempt)?;
     Ok((document, attempt.to_owned()))
 }
@@ -155,7 +156,7 @@ fn ended() -> Error {
 
 /// The document's open attempt, if it has this id.
 fn open_attempt(document: &Record, id: &str) -> Result<Attempt> {
-    Attempt::of(document)?.filter(|open| open.id == id).ok_or_else(ended)
+    Attempt::from_document(document)?.filter(|open| open.id == id).ok_or_else(ended)
 }
 
 /// Serves the file to a converter that has the signed download URL.

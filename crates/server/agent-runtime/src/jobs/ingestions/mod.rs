@@ -62,7 +62,7 @@ async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<R
     if wait {
         document = worker::wait_for_work(runtime, &document, Duration::ZERO).await?.record;
     }
-    let status = Ingestion::of(&document)?.unwrap_or_default().status;
+    let status = Ingestion::from_document(&document)?.unwrap_or_default().status;
     let mut shown = document.shown()?;
     if let Some(members) = shown.as_object_mut() {
         members.shift_remove("content");
@@ -91,7 +91,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let File { filename, content_type, path } = source.parse(&source.shown()?)?;
     let content_type = media_type(content_type.as_deref(), filename.as_deref());
     // Fail before queueing anything if the file's type is unsupported or its bytes cannot be read.
-    Plan::of(&runtime, &source.project, &content_type).await?;
+    Plan::load(&runtime, &source.project, &content_type).await?;
     work::bytes_of(&runtime, &source.project, &source.id).await?;
     // The document's path is the prefix and the file name, with single slashes.
     let moved = |prefix: String| {
@@ -125,16 +125,16 @@ async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let chunking = call.body::<Chunking>()?;
     let document = runtime.named(&caller, DOCUMENT, call.id(0)).await?;
     let permit = runtime.authorise(&caller, INGEST, &document).await?;
-    if let Some(state) = Ingestion::of(&document)? {
+    if let Some(state) = Ingestion::from_document(&document)? {
         ingested::check(&chunking.properties())?;
-        Plan::of(&runtime, &document.project, &state.content_type).await?;
+        Plan::load(&runtime, &document.project, &state.content_type).await?;
     }
     let stored = one_deeper(&caller, &document.project)?;
     let begun = runtime.write(move |tx| {
         tx.audit(permit)?;
         let document = tx.get(&document.project, DOCUMENT, &document.id)?;
         // A document that was created from text has no file to read, so it is only split into chunks again.
-        let Some(before) = Ingestion::of(&document)? else {
+        let Some(before) = Ingestion::from_document(&document)? else {
             return tx.update(document, json!(chunking), &stored.actor);
         };
         tx.wake();

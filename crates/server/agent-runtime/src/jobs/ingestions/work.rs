@@ -33,7 +33,7 @@ pub(super) async fn bytes_of(runtime: &Runtime, project: &ProjectId, file: &str)
 /// Runs the open attempt of a claimed document, and stores its text, its failure, or that a callback is awaited.
 pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let started = lease.write(runtime, |tx, document| {
-        let failure = match Attempt::of(&document)? {
+        let failure = match Attempt::from_document(&document)? {
             None => return Ok(queue::remove(tx.raw, &document.id).map(|()| None)?),
             // A deferred attempt becomes due again only when the time for its callback is over.
             Some(attempt) if attempt.is_deferred => {
@@ -76,8 +76,8 @@ async fn text_of(
     document: &Record,
     attempt: &mut Attempt,
 ) -> Result<Converted> {
-    let content_type = Ingestion::of(document)?.unwrap_or_default().content_type;
-    let Plan { format, rule } = Plan::of(runtime, &document.project, &content_type).await?;
+    let content_type = Ingestion::from_document(document)?.unwrap_or_default().content_type;
+    let Plan { format, rule } = Plan::load(runtime, &document.project, &content_type).await?;
     let Backing { file_id } = document.system_part()?;
     let FileBytes { bytes, filename, .. } = bytes_of(runtime, &document.project, &file_id).await?;
     let file = converter::Source { id: file_id, filename, content_type, bytes: bytes.into() };

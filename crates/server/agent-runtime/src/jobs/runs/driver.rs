@@ -66,7 +66,7 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
 /// Makes the nodes due for which an approval was decided or a child run has ended. Returns whether there are any.
 fn wake_nodes(tx: &mut Tx<'_>, progress: &mut Progress) -> Result<bool> {
     progress.wake(|id| {
-        Ok(match tx.raw.get(id)?.and_then(Record::of) {
+        Ok(match tx.raw.get(id)?.and_then(Record::from_object) {
             Some(record) if record.type_name == APPROVAL => {
                 record.properties::<Approval>()?.status != guardrails::Status::Pending
             }
@@ -131,7 +131,7 @@ async fn save(
     progress: &Progress,
     event: Option<(String, Json)>,
 ) -> Result<()> {
-    let members = json!(Members::of(progress));
+    let members = json!(Members::from_progress(progress));
     lease
         .write(runtime, move |tx, run| {
             if let Some((name, data)) = event {

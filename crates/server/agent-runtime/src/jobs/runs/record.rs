@@ -103,7 +103,7 @@ impl Change {
             #[serde(flatten)]
             change: &'a Change,
         }
-        set(tx, run, json!(Both { progress: progress.map(Members::of), change: self }))
+        set(tx, run, json!(Both { progress: progress.map(Members::from_progress), change: self }))
     }
 }
 
@@ -116,7 +116,7 @@ pub(super) struct Members<'a> {
 }
 
 impl<'a> Members<'a> {
-    pub(super) fn of(progress: &'a Progress) -> Self {
+    pub(super) fn from_progress(progress: &'a Progress) -> Self {
         Self { progress, active_nodes: progress.active_nodes() }
     }
 }
@@ -143,8 +143,9 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
     let value = format!("{}:{}", asked.orchestration_id, facts.orchestration_version);
     let key = UniqueKey { key: "version".to_owned(), value };
     let version = runtime.reader.find_object(Some(&run.project), "orchestration_version", &key).await?;
-    let version =
-        version.and_then(Record::of).ok_or_else(|| Error::not_found("orchestration_version", &key.value))?;
+    let version = version
+        .and_then(Record::from_object)
+        .ok_or_else(|| Error::not_found("orchestration_version", &key.value))?;
     // `sealed` lists the paths of the version's encrypted values.
     let mut sealed = version.doc["sealed"].as_array().into_iter().flatten();
     if sealed.any(|path| path[1] == "nodes" || path[1] == "edges") {

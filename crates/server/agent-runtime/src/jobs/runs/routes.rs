@@ -75,7 +75,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if named.is_some() {
         project.clone()?;
     }
-    let found = runtime.reader.object(id).await?.and_then(Record::of).filter(|found| {
+    let found = runtime.reader.object(id).await?.and_then(Record::from_object).filter(|found| {
         let is_there = named.as_ref().is_none_or(|named| named == found.project.as_str());
         found.type_name == "orchestration" && is_there && caller.sees(&found.project)
     });

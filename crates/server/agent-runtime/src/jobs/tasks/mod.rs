@@ -57,14 +57,17 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
 /// Announces a stall that is due, and returns the attempt to make, if there is one.
 fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     let now = tx.now()?;
-    let task =
-        if TaskState::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
-    let mut task_state = TaskState::of(&task)?;
+    let task = if TaskState::from_task(&task)?.stalls_at.is_some_and(|due| due <= now) {
+        stall(tx, &task)?
+    } else {
+        task
+    };
+    let mut task_state = TaskState::from_task(&task)?;
     // The action's run exists already, so only its state needs checking.
     if task_state.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
-    let machine = WorkflowVersion::of(tx.raw, tx.key, &task)?;
+    let machine = WorkflowVersion::load(tx.raw, tx.key, &task)?;
     let is_due =
         task_state.awaited_run().is_some() || task_state.attempt.is_some_and(|attempt| attempt.due <= now);
     let due_attempt = if is_due { task_state.attempt } else { None };
@@ -90,7 +93,7 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
 
 /// Sends `tasks.stalled`, once for each stay in a state.
 fn stall(tx: &mut Tx<'_>, task: &Record) -> Result<Record> {
-    let task_state = TaskState { stalls_at: None, ..TaskState::of(task)? };
+    let task_state = TaskState { stalls_at: None, ..TaskState::from_task(task)? };
     let object = task_state.save(tx.raw, tx.key, task)?;
     tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": task_state.state }))?;
     tx.wake();

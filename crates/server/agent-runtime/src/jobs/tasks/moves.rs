@@ -14,7 +14,7 @@ const LONGEST_CHAIN: u32 = 50;
 pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Record> {
     let id = &task.id;
     let name = &request.transition;
-    if request.by.is_machine && TaskState::of(task)?.automation_chain_depth >= LONGEST_CHAIN {
+    if request.by.is_machine && TaskState::from_task(task)?.automation_chain_depth >= LONGEST_CHAIN {
         let message = format!(
             "Task '{id}' has made {LONGEST_CHAIN} moves in a row without a person, so '{name}' was not taken. Check the \
              workflow for a cycle, and go on with `formwork transition-task`."

@@ -46,8 +46,8 @@ struct Settling {
 
 /// Stores the outcome of an attempt, and then waits, retries or takes a transition. This ends the claim on the task.
 pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
-    let task_state = TaskState::of(task)?;
-    let action = WorkflowVersion::of(tx.raw, tx.key, task)?.action(&task_state.state).ok().flatten();
+    let task_state = TaskState::from_task(task)?;
+    let action = WorkflowVersion::load(tx.raw, tx.key, task)?.action(&task_state.state).ok().flatten();
     let action =
         action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
     let tool_id =

@@ -124,7 +124,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         let task = tasks::create(tx.raw, tx.key, &project, properties.into(), state.as_deref(), &by)?;
         // The refusal undoes the transaction.
         if let Some(state) = state.filter(|state| {
-            WorkflowVersion::of(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state))
+            WorkflowVersion::load(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state))
         }) {
             return Err(Error::new(
                 Code::TaskStateNotFound,
@@ -164,7 +164,7 @@ async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("`note` is another name for `comment`: send only one of them"));
     }
     let mut kept = kept(&caller, &task.project);
-    if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::of(&task)?.caller.0)
+    if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::from_task(&task)?.caller.0)
         && call.is_from_tool()
     {
         // A move by a tool uses up no call depth, because the limit on consecutive automated moves covers it. The depth
@@ -194,7 +194,7 @@ async fn history(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid(message));
     }
     let mut shown = entries.iter().map(Record::shown).collect::<Result<Vec<_>>>()?;
-    let start = TaskState::of(&task)?.placement;
+    let start = TaskState::from_task(&task)?.placement;
     let created = json!({
         "id": task.id, "task_id": task.id, "transition": null, "from_state": null, "to_state": start.state,
         "principal_kind": start.principal_kind, "principal_id": start.principal_id, "generation_id": null,

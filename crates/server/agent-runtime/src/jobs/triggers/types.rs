@@ -46,7 +46,7 @@ pub(super) struct Trigger {
 
 impl Trigger {
     /// Decrypts and parses a trigger's properties.
-    pub(super) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
+    pub(super) fn from_record(runtime: &Runtime, record: &Record) -> Result<Self> {
         record.parse(runtime.open(record)?.expose())
     }
 }

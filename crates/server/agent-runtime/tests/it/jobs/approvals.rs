@@ -144,7 +144,8 @@ async fn a_node_that_was_lost_after_it_asked_finds_its_approval_again() {
         let id = id_of(&run).to_owned();
         // The run as it was stored just before the node filed its approval.
         let lost = world.runtime.write(move |tx| {
-            let record = tx.raw.get(&id)?.and_then(formwork_agent_runtime::Record::of).expect("it exists");
+            let record =
+                tx.raw.get(&id)?.and_then(formwork_agent_runtime::Record::from_object).expect("it exists");
             formwork_platform::work::queue::push(tx.raw, formwork_platform::work::queue::Kind::Run, &id)?;
             let open =
                 json!([{ "node": "pay", "attempt": 1, "execution": 0, "sleeps": 0, "step": "running" }]);

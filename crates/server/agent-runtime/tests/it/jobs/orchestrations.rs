@@ -227,7 +227,8 @@ async fn a_state_schema_is_enforced_once_this_release_has_written_it() {
 
     let stored = id.clone();
     let aged = world.runtime.write(move |tx| {
-        let record = tx.raw.get(&stored)?.and_then(formwork_agent_runtime::Record::of).expect("it exists");
+        let record =
+            tx.raw.get(&stored)?.and_then(formwork_agent_runtime::Record::from_object).expect("it exists");
         tx.rewrite(&record, |_, system| drop(system.shift_remove("checks_state")))
     });
     aged.await.expect("written");

@@ -79,7 +79,7 @@ async fn link(
         Some(site) => Some(site.join("")),
         None if peer.is_owner() => Some(app.options.listening.ok_or_else(site::not_listening)?.local_url()),
         // A proxy may have changed `Host`, so it is only checked.
-        None => site::of(&app.options, &headers).map(|_| None)?,
+        None => site::public_url(&app.options, &headers).map(|_| None)?,
     };
     let mut link = wire::ConsoleLink::default();
     link.code = app.control.sign_in().create_link(&principal, &source).await?.into_exposed();
@@ -107,7 +107,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
         }
     };
     // Another site must not sign the browser in to an account of its choice.
-    let site = site::of(&app.options, &headers)?;
+    let site = site::public_url(&app.options, &headers)?;
     cookies::check_same_origin(&site, &headers)?;
     let token = match username {
         Some(username) => app.control.users().login(&username, secret, &source).await?.token,
@@ -118,7 +118,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
 
 /// Ends the login in the cookie, and deletes the cookie.
 async fn logout(State(app): State<App>, headers: HeaderMap) -> RouteResult {
-    let site = site::of(&app.options, &headers)?;
+    let site = site::public_url(&app.options, &headers)?;
     cookies::end_login(&app.control, &site, &headers).await?;
     Ok(LOGIN.set(&site, None, StatusCode::NO_CONTENT.into_response()))
 }

@@ -14,7 +14,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::HIDDEN_RESOURCE;
 use formwork_deploy::describe::details::provider::planned;
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_engine::EditAnswer;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,8 @@ impl ObjectMove<'_> {
 
         let label = Label::from(to.label.as_str());
         // A new group has no stored object yet, so start from a placeholder.
-        let new = stand_in("".into(), &"".into(), &module_call_type(), &label, &target, self.seed()).current;
+        let new =
+            provisional_row("".into(), &"".into(), &module_call_type(), &label, &target, self.seed()).current;
         let new = new.map(|group| Object { deletion_policy: self.policy_of_new_call(taken), ..group });
         let group = existing.or(new.as_ref()).unwrap_or(self.object);
         let outcome = edited_group(group, &answer, self.address.is_some().then_some(&self.object.echo))?;
@@ -101,7 +102,7 @@ impl ObjectMove<'_> {
         for (stack, rows) in &all {
             let refers = |row: &&Row| row.is_live() && row.references.contains(gone);
             for row in rows.iter().filter(refers).filter(|row| receiver.existing() != Some(&row.id)) {
-                if stack == TARGET_STACK || !self.context.clearance.sees_stack(stack) {
+                if stack == TARGET_STACK || !self.context.caller.sees_stack(stack) {
                     let name = if stack == TARGET_STACK {
                         format!("the target `{}`", row.label)
                     } else {
@@ -117,7 +118,7 @@ impl ObjectMove<'_> {
                     "`{}` refers to `{}`; in the source, take that value from an output of `{label}`",
                     row.label, self.source.1.label
                 );
-                let step = EditedRow::of(stack, row, EditRole::Follows, cause)
+                let step = EditedRow::new(stack, row, EditRole::Follows, cause)
                     .add_to(prepared, &self.state.services.catalog);
                 step.references.retain(|other| other.existing() != Some(gone));
                 if !awaited.contains(&row.id) && !step.references.contains(receiver) {

@@ -12,7 +12,7 @@ use formwork_core_model::{Certainty, ErrorCode, Label, Row, TargetName, TypeName
 use formwork_deploy::authorise::{HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::locate::scopes::{Location, ScopeSource, Scopes};
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::stand_ins::stand_in;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_engine::EditAnswer;
 use formwork_forma_model::stack_id;
 use formwork_rules::shell_word;
@@ -43,7 +43,7 @@ impl ObjectMove<'_> {
         let candidates = self.resource_targets(&type_name, &neighbours, taken).await?;
         // The group's plugin converts the object, and the resource's own plugin then reads it.
         let (target, answer) = self.deliver(&Edit::Convert, None, &candidates, taken).await?;
-        let resource = stand_in("moved".into(), &stack, &type_name, &label, &target, "".into());
+        let resource = provisional_row("moved".into(), &stack, &type_name, &label, &target, "".into());
         let converted =
             self.state.pipeline.importer.read_converted(self.context, &resource, &answer.parcel).await?;
         let mut converted = check_answer(&self.subject, converted)?;
@@ -60,7 +60,7 @@ impl ObjectMove<'_> {
             .await?
             .first()
         {
-            let is_visible = self.context.clearance.sees_row(owner).await?;
+            let is_visible = self.context.caller.sees_row(owner).await?;
             let name = if is_visible { format!("`{}`", owner.label) } else { HIDDEN_RESOURCE.to_owned() };
             let full =
                 format!("{}/{}", address(self.source).full(), self.address.clone().unwrap_or_default());
@@ -105,7 +105,7 @@ impl ObjectMove<'_> {
             }
             None => {}
         }
-        let closed = self.context.clearance.closed_targets(Purpose::Apply).await?;
+        let closed = self.context.caller.closed_targets(Purpose::Apply).await?;
         all.retain(|name| !closed.contains(name.as_str()));
         // Prefer the targets that the stack already uses.
         all.sort_by_cached_key(|name| {

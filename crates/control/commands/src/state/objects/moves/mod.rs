@@ -28,8 +28,8 @@ use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_deploy::shared::request::Intent;
-use formwork_deploy::shared::stand_ins::stand_in;
 use formwork_deploy::shared::targets::is_target_named;
 use formwork_engine::{EditAnswer, EditQuestion};
 use formwork_forma_model::stack_id;
@@ -99,13 +99,12 @@ impl State {
         // Authorise the source first. The destination can be parsed only once the plugin has described the
         // objects.
         let effects = Effects::on_stacks([source.0.clone()]);
-        let clearance =
-            &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effects).await?;
-        self.pipeline.locks.ensure_idle(clearance, &source.1.stack).await?;
+        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effects).await?;
+        self.pipeline.locks.ensure_idle(caller, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
             state: self,
-            context: EditContext { clearance, project, targets: &targets },
+            context: EditContext { caller, project, targets: &targets },
             source,
             object: settled_object(source)?,
             address: named.map(|named| named.address),
@@ -114,10 +113,10 @@ impl State {
         };
         let taken = moving.take().await?;
         let Some(to) = moving.destination(text, &names, &taken)? else { return Ok(None) };
-        clearance.authorise(Effects::on_stacks([to.stack().to_owned()])).await?;
+        caller.authorise(Effects::on_stacks([to.stack().to_owned()])).await?;
         self.pipeline.importer.check_may_use_groups(moving.context, &moving.object.target.name).await?;
         let new_stack = stack_id(project, to.stack());
-        self.pipeline.locks.ensure_idle(clearance, &new_stack).await?;
+        self.pipeline.locks.ensure_idle(caller, &new_stack).await?;
         // The plugin rejects objects that a newer provider has written than the one of their new stack.
         self.pipeline.versions.follow([new_stack].into()).await?;
         let mut prepared = moving.plan(&to, &taken).await?;
@@ -127,9 +126,9 @@ impl State {
             prepared.plan.stacks.iter().map(|stack| stack.key.name.to_string()).collect();
         let known = stacks_labelled(&self.services, project, &labels).await?;
         for stack in known.iter().filter(|stack| stack.record.is_none()) {
-            self.check_no_formation(clearance, project, &format!("{}/", stack.label)).await?;
+            self.check_no_formation(caller, project, &format!("{}/", stack.label)).await?;
         }
-        let origin = Origin::of(&request.options);
+        let origin = Origin::from_options(&request.options);
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         warnings.extend(moving.warnings(&to, &taken));
         let stays = |(stack, row): &ListedRow| *stack == source.0 && row.id != source.1.id;
@@ -137,12 +136,12 @@ impl State {
         // Outputs cannot follow, since the object has other properties at its destination.
         let ends = [source.0.as_str(), to.stack()].map(|stack| Address { stack, type_name: "", label: "" });
         let RecordChanges { writes, settings } =
-            self.records_after_move(clearance, project, ends, is_last, &origin).await?;
+            self.records_after_move(caller, project, ends, is_last, &origin).await?;
         settings::attach(Arc::make_mut(&mut prepared.plan), settings);
         prepared.hash = prepared.plan.hash();
         prepared.records = writes;
         prepared.state_edit = Some(StateEdit::Move);
-        let request = AssessRequest { clearance, options: &request.options, intent };
+        let request = AssessRequest { caller, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
         show_or_start(&self.pipeline, assessed, OperationKind::Update).await.map(Some)
     }
@@ -209,7 +208,8 @@ impl ObjectMove<'_> {
         let own = &self.source.1;
         let type_name = if self.address.is_some() { own.type_name.clone() } else { module_call_type() };
         let holder = question.row.unwrap_or(own);
-        let group = stand_in(holder.id.clone(), &holder.stack, &type_name, &holder.label, target, id.clone());
+        let group =
+            provisional_row(holder.id.clone(), &holder.stack, &type_name, &holder.label, target, id.clone());
         self.state.pipeline.importer.edit_group(self.context, group, question).await
     }
 
@@ -331,7 +331,7 @@ impl ObjectMove<'_> {
         let outcome = Some(edited_group(self.object, &answer, Some(&self.object.echo))?);
         let cause =
             format!("objects of `{}` get other addresses; nothing changes at their providers", row.label);
-        let edited = EditedRow { outcome, ..EditedRow::of(stack, row, EditRole::Changes, cause) };
+        let edited = EditedRow { outcome, ..EditedRow::new(stack, row, EditRole::Changes, cause) };
         let patch = answer.edited.moved.iter().flat_map(|(new, old)| {
             ObjectChange { moved_from: Some(old), ..ObjectChange::new(new, InnerAction::Move) }.to_patch()
         });
@@ -363,11 +363,12 @@ impl ObjectMove<'_> {
                     "an object that it has replaced still has to be deleted. Apply its forma first",
                 ));
             }
-            EditedRow::of(stack, row, EditRole::Leaves, cause).add_to(prepared, &self.state.services.catalog);
+            EditedRow::new(stack, row, EditRole::Leaves, cause)
+                .add_to(prepared, &self.state.services.catalog);
             return Ok(());
         }
         let outcome = Some(edited_group(self.object, taken, None)?);
-        let edited = EditedRow { outcome, ..EditedRow::of(stack, row, EditRole::Gives, cause) };
+        let edited = EditedRow { outcome, ..EditedRow::new(stack, row, EditRole::Gives, cause) };
         let removed = taken.edited.removed.iter();
         let patch = removed.flat_map(|address| ObjectChange::new(address, InnerAction::Move).to_patch());
         edited.add_to(prepared, &self.state.services.catalog).patch = Patch::Final(patch.collect());

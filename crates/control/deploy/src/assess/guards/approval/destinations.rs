@@ -6,7 +6,7 @@ use super::touched::UsedTarget;
 use crate::approval::{PlaceInventory, distinguishing_scope};
 use crate::assess::GuardContext;
 use crate::locate::places::{PlaceFinding, Places, known};
-use crate::shared::stand_ins::{is_stand_in, target_stand_in};
+use crate::shared::provisional_rows::{is_provisional, provisional_target_row};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
@@ -52,12 +52,12 @@ impl<'a> Destinations<'a> {
 
     /// The stored target that a label means in a stack.
     pub(super) fn stored(&self, stack: &StackId, label: &str) -> Option<&'a Row> {
-        let own = self.context.prepared.rows.iter().filter(|row| row.stack == *stack && !is_stand_in(row));
+        let own = self.context.prepared.rows.iter().filter(|row| row.stack == *stack && !is_provisional(row));
         own.chain(&self.inventory.targets).find(|row| is_target_named(row, label))
     }
 
     /// The destination of a target; `None` if it does not exist, so that nothing can be sent there.
-    pub(super) async fn of(&mut self, used: &UsedTarget) -> Result<Option<Destination>, ControlError> {
+    pub(super) async fn resolve(&mut self, used: &UsedTarget) -> Result<Option<Destination>, ControlError> {
         let label = used.label.as_str();
         let mut stored = self.stored(&used.stack, label);
         let step = self.steps.iter().copied().find(|step| {
@@ -103,7 +103,9 @@ impl<'a> Destinations<'a> {
         let row = self.stored(&step.stack, step.label.as_str()).filter(|row| row.stack == step.stack);
         let before = row.and_then(|row| row.current.as_ref()).map(|object| Config::stored(&object.sent));
         let after = step.after.as_ref().map(Config::planned);
-        before.zip(after).is_none_or(|(before, after)| Place::of(&before, hints) != Place::of(&after, hints))
+        before.zip(after).is_none_or(|(before, after)| {
+            Place::from_target(&before, hints) != Place::from_target(&after, hints)
+        })
     }
 
     /// The place of a stored target, and its endpoint if the caller may ask it.
@@ -112,7 +114,7 @@ impl<'a> Destinations<'a> {
         if let Some(PlaceFinding::Arrived(arrival)) = self.places.found.get(target.label.as_str()) {
             place = place.with_scope(arrival.to.as_deref().unwrap_or_default());
         }
-        Ok((place, self.context.clearance.may_probe(target).then(|| target.clone().into())))
+        Ok((place, self.context.caller.may_probe(target).then(|| target.clone().into())))
     }
 
     /// The place of a target as a step configures it, and its endpoint if its scope is needed and the caller may
@@ -122,13 +124,13 @@ impl<'a> Destinations<'a> {
         step: &Step,
         stored: Option<&Row>,
     ) -> Result<(Place, Option<Endpoint>), ControlError> {
-        let GuardContext { plan, prepared, clearance, assessor, .. } = *self.context;
+        let GuardContext { plan, prepared, caller, assessor, .. } = *self.context;
         let Some(after) = &step.after else { return Ok((Place::default(), None)) };
-        let place = Place::of(&Config::planned(after), assessor.services.catalog.hints());
-        if !self.needs_scopes() || !clearance.may_connect() {
+        let place = Place::from_target(&Config::planned(after), assessor.services.catalog.hints());
+        if !self.needs_scopes() || !caller.may_connect() {
             return Ok((place, None));
         }
-        assessor.host.check_host_to_start(clearance, plan, &prepared.rows).await?;
+        assessor.host.check_host_to_start(caller, plan, &prepared.rows).await?;
         Ok((place, self.planned_endpoint(step, stored)))
     }
 
@@ -171,7 +173,7 @@ impl<'a> Destinations<'a> {
             };
             Ok(Some(value))
         });
-        let mut row = target_stand_in(&step.stack, &step.label, sent.ok()??);
+        let mut row = provisional_target_row(&step.stack, &step.label, sent.ok()??);
         // The secrets that it keeps are encrypted for the stored row.
         if let Some(stored) = stored {
             row.id = stored.id.clone();

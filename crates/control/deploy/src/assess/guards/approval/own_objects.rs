@@ -1,7 +1,7 @@
 //! Decides whether a change reaches the own objects of a guarded stack, or an object inside one of them.
 //!
 //! Objects are compared by value, so it does not matter whether a declaration refers to its container or spells its
-//! name. A new object whose own name is not known yet counts as another one: the engine refuses a namesake.
+//! name. A new object whose own name is not known yet counts as another one: the engine refuses a name conflict.
 
 use super::other_types::TypedId;
 use super::places::{LocatedTarget, is_directory};
@@ -62,7 +62,10 @@ pub(super) struct OwnObjects<'a> {
 }
 
 impl<'a> OwnObjects<'a> {
-    pub(super) async fn of(assessor: &'a Assessor, guarded: &'a GuardedPlace) -> Result<Self, ControlError> {
+    pub(super) async fn load(
+        assessor: &'a Assessor,
+        guarded: &'a GuardedPlace,
+    ) -> Result<Self, ControlError> {
         let rows: Vec<&Row> = assessor.approvals.guarded_rows(guarded).await?.iter().collect();
         Ok(Self::new(assessor, &guarded.target.place, &rows))
     }
@@ -78,7 +81,7 @@ impl<'a> OwnObjects<'a> {
             let name = row.current.as_ref().map(|object| naming_paths(assessor, object));
             names.resize(objects.len(), name.unwrap_or_default());
         }
-        let roots = Roots::of(place, assessor.services.catalog.hints());
+        let roots = Roots::from_place(place, assessor.services.catalog.hints());
         Self { assessor, place, roots, objects, names }
     }
 
@@ -271,7 +274,7 @@ impl<'a> OwnObjects<'a> {
 /// ends it. Otherwise the provider chose the id, and they only name a parent or a region.
 fn naming_paths(assessor: &Assessor, object: &Object) -> Vec<Path> {
     let rules = assessor.services.catalog.get(&object.type_name);
-    if let Some(name) = rules.and_then(|rules| ObjectName::of(&*rules, object)) {
+    if let Some(name) = rules.and_then(|rules| ObjectName::from_object(&*rules, object)) {
         return name.paths;
     }
     let id = object.native_id.as_str();

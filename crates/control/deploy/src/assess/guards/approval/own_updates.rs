@@ -77,7 +77,7 @@ async fn contact_with_guarded_objects(
     if change.guarded.objects.is_none() {
         return Ok(None);
     }
-    let own = OwnObjects::of(context.assessor, change.guarded).await?;
+    let own = OwnObjects::load(context.assessor, change.guarded).await?;
     Ok(own.reached_by(&context.plan.project, change.located).await)
 }
 
@@ -117,7 +117,7 @@ fn updates_through<'a>(context: &GuardContext<'a>, located: &LocatedTarget<'_>) 
 
 /// Whether a step adds and removes no object, also inside a group.
 fn is_in_place(plan: &Plan, step: &Step) -> bool {
-    match (&step.action, GroupChanges::of(plan, step), &step.patch) {
+    match (&step.action, GroupChanges::from_step(plan, step), &step.patch) {
         (Action::Record, ..) | (Action::Update, None, _) => true,
         (Action::Update, Some(group), Patch::Final(patch)) => {
             // The decisions about unsaved objects may import some.
@@ -152,7 +152,7 @@ async fn use_by_guardian(
             return Ok(Some(format!("`{}`", update.step.label)));
         }
     }
-    let their_roots = Roots::of(&guarded.target.place, context.assessor.services.catalog.hints());
+    let their_roots = Roots::from_place(&guarded.target.place, context.assessor.services.catalog.hints());
     let is_on_route = located.objects.iter().any(|object| {
         located
             .roots
@@ -234,7 +234,7 @@ async fn has_objects_in(
             continue;
         }
         let place = guarded.target.place.clone();
-        let roots = Roots::of(&place, assessor.services.catalog.hints());
+        let roots = Roots::from_place(&place, assessor.services.catalog.hints());
         let is_of_project = guarded.target.label.is_some();
         let destination = Destination { place, is_of_project, is_new: false, is_unverified: false };
         let contents =

@@ -57,7 +57,7 @@ pub(super) async fn guardians(
     }
     // Find the objects that the plan touches, where their targets lead, and which guarded places those are.
     let mut destinations = Destinations::new(context, &inventory, &facts.places);
-    let mut touched = TouchedObjects::of(context, &facts.decided_steps);
+    let mut touched = TouchedObjects::from_context(context, &facts.decided_steps);
     add_redirected(context, &destinations, &taken_over, &mut touched).await?;
     let located_targets = locate_targets(context, &inventory, &mut destinations, &touched).await?;
     let changes = guarded_changes(context.assessor, &inventory, &located_targets);
@@ -120,7 +120,7 @@ pub(super) async fn covered_changes<'a>(
             covered.push(change);
         } else if change.guarded.objects.is_some()
             && let Some(reason) =
-                OwnObjects::of(assessor, change.guarded).await?.reached_by(project, change.located).await
+                OwnObjects::load(assessor, change.guarded).await?.reached_by(project, change.located).await
         {
             covered.push(GuardedChange { reason, ..change });
         }
@@ -151,7 +151,7 @@ async fn close_other_places(
                 && let Some(scope) = distinguishing_scope(&guarded.target.place)
             {
                 if !guarded.is_whole(shared) {
-                    let own = OwnObjects::of(context.assessor, guarded).await?;
+                    let own = OwnObjects::load(context.assessor, guarded).await?;
                     if own.reached_by(&context.plan.project, located).await.is_none() {
                         continue;
                     }
@@ -171,11 +171,11 @@ async fn close_other_places(
 
 /// Describes a guarded scope that the engine must not change, with the audit record to store if it has to refuse.
 fn closed_scopes(context: &GuardContext<'_>, guardian: &str, scope: &Scope) -> Vec<ClosedScope> {
-    let GuardContext { plan, clearance, assessor, .. } = *context;
+    let GuardContext { plan, caller, assessor, .. } = *context;
     let changed = assessor.approvals.changed_stacks(plan);
     let refused = RefusedChange {
         project: &plan.project,
-        action: clearance.action(),
+        action: caller.action(),
         stacks: &BTreeSet::from([guardian.to_owned()]),
         subjects: changed.iter().map(String::as_str).collect(),
     };
@@ -185,7 +185,7 @@ fn closed_scopes(context: &GuardContext<'_>, guardian: &str, scope: &Scope) -> V
         subject,
         detail,
     };
-    assessor.approvals.refusal_records(clearance, &refused).into_iter().map(closed).collect()
+    assessor.approvals.refusal_records(caller, &refused).into_iter().map(closed).collect()
 }
 
 /// Adds to `touched` the objects of each target that the plan may point at another place. They need no step in this
@@ -229,8 +229,8 @@ async fn locate_targets<'a>(
         if inventory.places.iter().all(|guarded| guarded.stack.as_ref() == Some(&target.stack)) {
             continue;
         }
-        if let Some(destination) = destinations.of(target).await? {
-            let roots = Roots::of(&destination.place, context.assessor.services.catalog.hints());
+        if let Some(destination) = destinations.resolve(target).await? {
+            let roots = Roots::from_place(&destination.place, context.assessor.services.catalog.hints());
             located_targets.push(LocatedTarget {
                 target,
                 objects,
@@ -255,8 +255,11 @@ pub(super) fn guarded_changes<'a>(
     located_targets: &'a [LocatedTarget<'a>],
 ) -> Vec<GuardedChange<'a>> {
     let catalog = &*assessor.services.catalog;
-    let guarded_roots: Vec<Roots<'_>> =
-        inventory.places.iter().map(|guarded| Roots::of(&guarded.target.place, catalog.hints())).collect();
+    let guarded_roots: Vec<Roots<'_>> = inventory
+        .places
+        .iter()
+        .map(|guarded| Roots::from_place(&guarded.target.place, catalog.hints()))
+        .collect();
     let mut changes = Vec::new();
     for located in located_targets {
         let LocatedTarget { target, objects, destination, roots, has_open_root } = located;

@@ -22,7 +22,7 @@ impl Properties {
 
     /// The properties that a step leaves. For a group, only the objects that change are included.
     pub(super) fn planned(plan: &Plan, step: &Step) -> Self {
-        if let Some(changes) = GroupChanges::of(plan, step) {
+        if let Some(changes) = GroupChanges::from_step(plan, step) {
             return Self::of_group(step, &changes);
         }
         let adopted = step.before.as_ref().filter(|_| matches!(step.action, Action::Adopt { .. }));

@@ -40,7 +40,7 @@ impl Assessor {
                 let stored =
                     self.approvals.stack_target(target.label.as_str(), &rows, &inventory.targets).await?;
                 let Some(stored) = stored else { continue };
-                let roots = Roots::of(&stored.place, self.services.catalog.hints());
+                let roots = Roots::from_place(&stored.place, self.services.catalog.hints());
                 let destination = Destination {
                     is_of_project: stored.label.is_some(),
                     place: stored.place,

@@ -75,7 +75,10 @@ pub(super) struct TouchedObjects(pub(super) BTreeMap<UsedTarget, Vec<TouchedObje
 
 impl TouchedObjects {
     /// The objects of a plan's steps. `decided` has the objects that the user adopts after an unknown outcome.
-    pub(super) fn of(context: &GuardContext<'_>, decided: &BTreeMap<StepId, Option<NativeId>>) -> Self {
+    pub(super) fn from_context(
+        context: &GuardContext<'_>,
+        decided: &BTreeMap<StepId, Option<NativeId>>,
+    ) -> Self {
         let locator = &context.assessor.locator;
         let rows: BTreeMap<&RowId, &Row> = context.prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let mut writes = BTreeMap::new();

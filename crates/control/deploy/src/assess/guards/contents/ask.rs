@@ -1,6 +1,6 @@
 //! Asks a plugin for the contents of the objects that a plan deletes at one target.
 //!
-//! A `DeletionSite` has those deletes, and the residents.
+//! A `DeletionSite` has those deletes, and the contained objects.
 
 use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
@@ -52,7 +52,7 @@ impl Assessor {
         let Some(plugin) = self.services.registry.plugin(&first.object.type_name) else { return facts };
         let Some(target) = target_of(first, &prepared.rows) else { return facts };
 
-        let (objects, sent_residents) = request(plan, site);
+        let (objects, sent_contained_objects) = request(plan, site);
         // The plan may be replacing credentials that no longer work.
         let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
@@ -65,25 +65,25 @@ impl Assessor {
                     facts.answered.insert(contents.deleted);
                     facts.diagnostics.extend(judge::answer(plan, deletion, &contents));
                     // The plugin's indices are into the request, which lists the deleted objects first.
-                    let resident =
-                        |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);
-                    facts.inside.extend(contents.managed.iter().filter_map(resident).map(|resident| {
-                        Containment {
+                    let contained_object =
+                        |index: &usize| sent_contained_objects.get(index.checked_sub(site.deletions.len())?);
+                    facts.inside.extend(contents.managed.iter().filter_map(contained_object).map(
+                        |contained_object| Containment {
                             deletion: contents.deleted,
-                            resident: *resident,
+                            contained_object: *contained_object,
                             relation: contents.relation.clone(),
-                        }
-                    }));
+                        },
+                    ));
                     facts
                         .contents
                         .insert((deletion.step.row.clone(), deletion.object.native_id.clone()), contents);
                 }
             }
             Err(failure) => {
-                let is_at_stake = |(resident, scope): &(&ObjectState<'_>, Sameness)| {
-                    resident.remains() && *scope == Sameness::Same
+                let is_at_stake = |(contained_object, scope): &(&ObjectState<'_>, Sameness)| {
+                    contained_object.remains() && *scope == Sameness::Same
                 };
-                let is_at_stake = site.residents.iter().any(is_at_stake);
+                let is_at_stake = site.contained_objects.iter().any(is_at_stake);
                 facts.diagnostics.push(judge::unknown(&site.deletions, &failure.message, is_at_stake));
             }
         }
@@ -98,7 +98,7 @@ fn target_of<'r>(deletion: &Deletion<'_>, rows: &'r [Row]) -> Option<&'r Row> {
     own.or_else(|| named().find(|row| is_target_stack(&row.stack)))
 }
 
-/// The objects of the request: the deleted ones, then the others. Also returns the residents that the others stand for.
+/// The objects of the request: the deleted ones, then the others. Also returns the contained objects that the others stand for.
 fn request(plan: &Plan, site: &DeletionSite<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
     let mut objects = Vec::new();
     let mut deleted = BTreeSet::new();
@@ -112,28 +112,31 @@ fn request(plan: &Plan, site: &DeletionSite<'_>) -> (Vec<ManagedObject>, Vec<usi
         }
         objects.push(managed);
     }
-    let mut sent_residents = Vec::new();
-    for (index, (resident, _)) in site.residents.iter().enumerate() {
-        if resident.remains() || !deleted.contains(&(resident.type_name, resident.native_id)) {
-            objects.push(managed_object(resident));
-            sent_residents.push(index);
+    let mut sent_contained_objects = Vec::new();
+    for (index, (contained_object, _)) in site.contained_objects.iter().enumerate() {
+        if contained_object.remains()
+            || !deleted.contains(&(contained_object.type_name, contained_object.native_id))
+        {
+            objects.push(managed_object(contained_object));
+            sent_contained_objects.push(index);
         }
     }
-    (objects, sent_residents)
+    (objects, sent_contained_objects)
 }
 
-/// Describes a resident to the plugin: its id, whether it remains, and an outline of its properties if it is new or
+/// Describes a contained object to the plugin: its id, whether it remains, and an outline of its properties if it is new or
 /// updated.
-fn managed_object(resident: &ObjectState<'_>) -> ManagedObject {
-    let fate = if resident.remains() { Fate::Remains } else { Fate::DeletedElsewhere };
-    let mut object = ManagedObject::new(resident.type_name.clone(), resident.native_id.cloned(), fate);
-    if let Lifetime::From(step) = resident.lifetime {
-        let Transition { prior, desired } = Transition::new(resident.sent, step.after.as_ref());
+fn managed_object(contained_object: &ObjectState<'_>) -> ManagedObject {
+    let fate = if contained_object.remains() { Fate::Remains } else { Fate::DeletedElsewhere };
+    let mut object =
+        ManagedObject::new(contained_object.type_name.clone(), contained_object.native_id.cloned(), fate);
+    if let Lifetime::From(step) = contained_object.lifetime {
+        let Transition { prior, desired } = Transition::new(contained_object.sent, step.after.as_ref());
         object.prior_properties = outline(prior, MAX_LEVELS);
         object.desired_properties = outline(desired, MAX_LEVELS);
-    } else if resident.native_id.is_none() {
+    } else if contained_object.native_id.is_none() {
         // A create with an unknown outcome is known only by what was sent.
-        object.desired_properties = outline(Transition::new(resident.sent, None).prior, MAX_LEVELS);
+        object.desired_properties = outline(Transition::new(contained_object.sent, None).prior, MAX_LEVELS);
     }
     object
 }

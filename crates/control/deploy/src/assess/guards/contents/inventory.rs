@@ -35,7 +35,7 @@ pub(super) enum Lifetime<'a> {
     From(&'a Step),
 }
 
-/// A managed object in one of its states, also called a resident. An updated object has two.
+/// A managed object in one of its states. An updated object has two.
 #[derive(Clone, Copy)]
 pub(super) struct ObjectState<'a> {
     pub(super) label: &'a Label,
@@ -132,20 +132,20 @@ pub(super) fn deletions<'a>(plan: &'a Plan, rows: &'a [Row], catalog: &dyn Catal
 }
 
 /// The objects of `rows`, and those that the plan creates or imports.
-pub(super) fn residents<'a>(
+pub(super) fn contained_objects<'a>(
     prepared: &'a PreparedPlan,
     rows: &[&'a Row],
     catalog: &dyn Catalog,
 ) -> Vec<ObjectState<'a>> {
-    let mut residents = Vec::new();
+    let mut contained_objects = Vec::new();
     let mut steps: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
     for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
         if let RowRef::Existing(row) = &step.row {
             steps.entry(row).or_default().push(step);
         }
         match &step.action {
-            Action::Create | Action::Replace => residents.push(ObjectState::of_step(step)),
-            Action::Adopt { native_id } => residents.push(ObjectState {
+            Action::Create | Action::Replace => contained_objects.push(ObjectState::of_step(step)),
+            Action::Adopt { native_id } => contained_objects.push(ObjectState {
                 native_id: Some(native_id),
                 policy: step.deletion_policy,
                 lifetime: Lifetime::Lasts,
@@ -159,8 +159,8 @@ pub(super) fn residents<'a>(
         let steps = steps.get(&row.id).map_or(&[][..], Vec::as_slice);
         let is_gone = matches!(prepared.observed.get(&row.id), Some(Observation::Gone { .. }));
         match &row.current {
-            Some(object) if !is_gone => add_current(&mut residents, row, object, steps),
-            None if steps.is_empty() => residents.extend(unresolved_create(row)),
+            Some(object) if !is_gone => add_current(&mut contained_objects, row, object, steps),
+            None if steps.is_empty() => contained_objects.extend(unresolved_create(row)),
             _ => {}
         }
         for object in &row.deposed {
@@ -169,53 +169,54 @@ pub(super) fn residents<'a>(
             } else {
                 Lifetime::Lasts
             };
-            residents
+            contained_objects
                 .push(ObjectState { is_forgotten: true, ..ObjectState::of_object(row, object, lifetime) });
         }
     }
-    residents.retain(|resident| is_object(resident.type_name, resident.target, catalog));
-    residents
+    contained_objects
+        .retain(|contained_object| is_object(contained_object.type_name, contained_object.target, catalog));
+    contained_objects
 }
 
 /// Adds the states of a row's current object.
 fn add_current<'a>(
-    residents: &mut Vec<ObjectState<'a>>,
+    contained_objects: &mut Vec<ObjectState<'a>>,
     row: &'a Row,
     object: &'a Object,
     steps: &[&'a Step],
 ) {
-    let mut resident = ObjectState::of_object(row, object, Lifetime::Lasts);
+    let mut contained_object = ObjectState::of_object(row, object, Lifetime::Lasts);
     for &step in steps {
         match step.action {
-            Action::Delete { .. } | Action::Create => resident.lifetime = Lifetime::Ends,
+            Action::Delete { .. } | Action::Create => contained_object.lifetime = Lifetime::Ends,
             Action::Replace | Action::Forget if step.deletion_policy == DeletionPolicy::Delete => {
-                resident.lifetime = Lifetime::Ends;
+                contained_object.lifetime = Lifetime::Ends;
             }
             Action::Replace | Action::Forget => {
-                resident.policy = step.deletion_policy;
-                resident.is_forgotten = true;
+                contained_object.policy = step.deletion_policy;
+                contained_object.is_forgotten = true;
             }
             // The replacement has the policy of the new object, which may be less strict.
             Action::Cleanup { native_id: Some(ref id) }
                 if *id == object.native_id
                     && step.deletion_policy == DeletionPolicy::Retain
-                    && !resident.remains() =>
+                    && !contained_object.remains() =>
             {
-                resident.lifetime = Lifetime::Lasts;
-                resident.policy = DeletionPolicy::Retain;
-                resident.is_forgotten = true;
+                contained_object.lifetime = Lifetime::Lasts;
+                contained_object.policy = DeletionPolicy::Retain;
+                contained_object.is_forgotten = true;
             }
-            Action::Record => resident.policy = step.deletion_policy,
-            Action::Update if resident.remains() => {
-                resident.policy = step.deletion_policy;
-                resident.lifetime = Lifetime::Until(step);
+            Action::Record => contained_object.policy = step.deletion_policy,
+            Action::Update if contained_object.remains() => {
+                contained_object.policy = step.deletion_policy;
+                contained_object.lifetime = Lifetime::Until(step);
             }
             _ => {}
         }
     }
-    residents.push(resident);
-    if let Lifetime::Until(update) = resident.lifetime {
-        residents.push(ObjectState { lifetime: Lifetime::From(update), ..resident });
+    contained_objects.push(contained_object);
+    if let Lifetime::Until(update) = contained_object.lifetime {
+        contained_objects.push(ObjectState { lifetime: Lifetime::From(update), ..contained_object });
     }
 }
 

@@ -1,4 +1,4 @@
-//! Decides which residents a plan would lose with the containers that it deletes, and words the errors and warnings. No
+//! Decides which contained objects a plan would lose with the containers that it deletes, and words the errors and warnings. No
 //! I/O.
 
 use super::DeletionSite;
@@ -11,10 +11,10 @@ use formwork_core_model::{
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The fact that a resident would go with a deletion. Both are indices into a [`DeletionSite`].
+/// The fact that a contained object would go with a deletion. Both are indices into a [`DeletionSite`].
 pub(super) struct Containment {
     pub(super) deletion: usize,
-    pub(super) resident: usize,
+    pub(super) contained_object: usize,
     /// The verb between the two, such as "contains".
     pub(super) relation: String,
 }
@@ -22,7 +22,7 @@ pub(super) struct Containment {
 /// A resource that a delete would take along although it must remain.
 pub(super) struct Loss<'a> {
     pub(super) deletion: &'a Deletion<'a>,
-    pub(super) resident: &'a ObjectState<'a>,
+    pub(super) contained_object: &'a ObjectState<'a>,
     pub(super) same_scope: Sameness,
     relation: &'a str,
 }
@@ -31,22 +31,27 @@ pub(super) struct Loss<'a> {
 pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Containment]) -> Vec<Loss<'a>> {
     let mut reported = BTreeSet::new();
     let mut losses = Vec::new();
-    for Containment { deletion, resident, relation } in inside {
+    for Containment { deletion, contained_object, relation } in inside {
         let deletion = site.deletions[*deletion];
-        let (resident, same_scope) = site.residents[*resident];
+        let (contained_object, same_scope) = site.contained_objects[*contained_object];
         // A container that moves to another target is created there again, and its contents with it.
         let is_moved = same_scope == Sameness::Unknown
-            && resident.native_id.is_none()
+            && contained_object.native_id.is_none()
             && plan.steps.iter().any(|step| {
                 step.row == deletion.step.row
                     && step.action == Action::Replace
-                    && step.target.name == *resident.target
+                    && step.target.name == *contained_object.target
             });
         if !is_moved
-            && is_lost(plan, resident.lifetime, deletion.step)
-            && reported.insert((resident.stack, resident.type_name, resident.label, resident.target))
+            && is_lost(plan, contained_object.lifetime, deletion.step)
+            && reported.insert((
+                contained_object.stack,
+                contained_object.type_name,
+                contained_object.label,
+                contained_object.target,
+            ))
         {
-            losses.push(Loss { deletion, resident, same_scope, relation });
+            losses.push(Loss { deletion, contained_object, same_scope, relation });
         }
     }
     losses
@@ -85,25 +90,26 @@ fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
 impl Loss<'_> {
     /// An error; only a warning if the two objects may be in different scopes, since nobody could then resolve it.
     pub(super) fn diagnostic(&self, same_scope: Sameness, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
-        let Self { deletion, resident, relation, .. } = *self;
+        let Self { deletion, contained_object, relation, .. } = *self;
         let step = deletion.step;
         let outer = &deletion.step.label;
-        let label = resident.label;
-        let id = resident.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
-        let stack = if *resident.stack == step.stack { None } else { stacks.get(resident.stack) };
+        let label = contained_object.label;
+        let id = contained_object.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
+        let stack =
+            if *contained_object.stack == step.stack { None } else { stacks.get(contained_object.stack) };
         let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
-        let inner = format!("`{label}` ({}{id}){stack}", resident.type_name);
+        let inner = format!("`{label}` ({}{id}){stack}", contained_object.type_name);
         if same_scope != Sameness::Same {
             let message = format!(
                 "`{outer}` {relation} {inner} if the targets `{}` and `{}` lead to the same place, which their plugin \
                  does not report",
-                deletion.object.target.name, resident.target
+                deletion.object.target.name, contained_object.target
             );
             return Diagnostic::step_warning(step, ErrorCode::ContentsUnknown, message);
         }
         let cannot =
             |state: &str| format!("Cannot delete `{outer}`: it {relation} {inner}, which is {state}");
-        let safeguard = match resident.policy {
+        let safeguard = match contained_object.policy {
             DeletionPolicy::Protect => "protected",
             DeletionPolicy::Retain => "retained",
             DeletionPolicy::Delete => {
@@ -137,9 +143,9 @@ impl Loss<'_> {
     /// The hint that says how to avoid losing a resource that is still declared.
     fn remedy(&self) -> String {
         let outer = &self.deletion.step.label;
-        let inner = self.resident.label;
+        let inner = self.contained_object.label;
         let is_replaced = self.deletion.step.action != (Action::Delete { replacing: false });
-        match self.resident.lifetime {
+        match self.contained_object.lifetime {
             Lifetime::From(step) if is_replaced && step.action != Action::Update => format!(
                 "let `{inner}` refer to `{outer}`, so that it is created after the replacement, or add it in a later apply"
             ),

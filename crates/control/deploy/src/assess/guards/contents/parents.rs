@@ -1,4 +1,4 @@
-//! Uses the schemas to find the residents inside deleted objects, where the plugin does not say.
+//! Uses the schemas to find the contained objects inside deleted objects, where the plugin does not say.
 //!
 //! It is determined by value, from a type's parent and its mappings. So this also finds resources that name their
 //! parent without a reference, and those whose direct parent is unmanaged.
@@ -30,7 +30,7 @@ impl Container {
     }
 }
 
-/// The residents of a site that are inside one of its deletions, apart from the `answered` ones.
+/// The contained objects of a site that are inside one of its deletions, apart from the `answered` ones.
 pub(super) fn inside(
     site: &DeletionSite<'_>,
     answered: &BTreeSet<usize>,
@@ -41,14 +41,19 @@ pub(super) fn inside(
     {
         by_type.entry(&deletion.object.type_name).or_default().push(index);
     }
-    // Many residents have the same container, which is compared with the deletions only once.
+    // Many contained objects have the same container, which is compared with the deletions only once.
     let mut known: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let mut inside = Vec::new();
-    for (index, (resident, _)) in
-        site.residents.iter().enumerate().filter(|(_, (resident, _))| resident.remains())
+    for (index, (contained_object, _)) in site
+        .contained_objects
+        .iter()
+        .enumerate()
+        .filter(|(_, (contained_object, _))| contained_object.remains())
     {
         let parent_of = |name: &TypeName| catalog.get(name)?.parent().cloned();
-        for container in containers(resident.type_name, |name| property(resident, name), parent_of) {
+        for container in
+            containers(contained_object.type_name, |name| property(contained_object, name), parent_of)
+        {
             let Some(candidates) = by_type.get(&container.type_name) else { continue };
             let is_container = |at: &usize| {
                 let deletion = site.deletions[*at];
@@ -60,7 +65,7 @@ pub(super) fn inside(
                 .or_insert_with(|| candidates.iter().copied().filter(is_container).collect());
             inside.extend(deletions.iter().map(|deletion| Containment {
                 deletion: *deletion,
-                resident: index,
+                contained_object: index,
                 relation: "contains".to_owned(),
             }));
         }
@@ -93,14 +98,14 @@ pub(in crate::assess::guards) fn containers(
     chain
 }
 
-/// A property of a resident; `None` if it is not known yet. An update leaves those alone that it does not declare.
-fn property(resident: &ObjectState<'_>, name: &str) -> Option<Json> {
-    if let Lifetime::From(step) = resident.lifetime
+/// A property of a contained object; `None` if it is not known yet. An update leaves those alone that it does not declare.
+fn property(contained_object: &ObjectState<'_>, name: &str) -> Option<Json> {
+    if let Lifetime::From(step) = contained_object.lifetime
         && let Some(planned) = step.after.as_ref().and_then(|after| after.at(&dotted(name)))
     {
         return planned.comparable().filter(|value| !value.is_null());
     }
-    stored(resident.echo, resident.sent, name)
+    stored(contained_object.echo, contained_object.sent, name)
 }
 
 /// A property as the provider returned it, or else as it was sent.

@@ -42,7 +42,7 @@ pub(super) async fn check(
             let drifted: BTreeSet<&ResourceKey> =
                 unforced.iter().map(|overwrite| &overwrite.resource).collect();
             let steps = context.plan.steps.iter().filter(|step| drifted.contains(&key_of(step)));
-            error.subjects = steps.map(Subject::of).collect();
+            error.subjects = steps.map(Subject::from_step).collect();
             for cause in &causes {
                 error.message = format!("{} {}.", error.message, cause.message);
             }
@@ -83,9 +83,9 @@ fn allows(consent: &OverwriteConsent, overwrite: &Overwrite) -> bool {
 /// # Errors
 /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
 async fn check_no_concurrent_operation(context: &GuardContext<'_>) -> Result<(), ControlError> {
-    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-    assessor.locks.ensure_unlocked(clearance, plan, &prepared.rows).await?;
+    assessor.locks.ensure_unlocked(caller, plan, &prepared.rows).await?;
     for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
         let rows = assessor.services.reader.rows(&stack.id).await?;
         if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {

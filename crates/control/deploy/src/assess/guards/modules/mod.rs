@@ -26,7 +26,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     found.extend(safeguards::violations(context.prepared));
-    found.extend(context.assessor.shared_with_groups(context.clearance, context.prepared).await?);
+    found.extend(context.assessor.shared_with_groups(context.caller, context.prepared).await?);
     assessment.report(&found);
     Ok(())
 }

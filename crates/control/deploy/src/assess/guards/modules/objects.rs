@@ -131,7 +131,7 @@ pub(super) fn existing<'a>(
         label: row.label.as_str(),
         target: &object.target.name,
         is_new: false,
-        is_root: is_group && CallView::of(&object.sent).is_root(),
+        is_root: is_group && CallView::new(&object.sent).is_root(),
     };
     Some((owner, ResourceProperties::new(object.type_name.clone(), properties)))
 }
@@ -145,7 +145,7 @@ fn remove_unset(attributes: &mut Json) {
 
 /// The objects that a step creates.
 pub(super) fn created<'a>(plan: &Plan, step: &'a Step) -> Option<(Owner<'a>, ResourceProperties)> {
-    let properties = match GroupChanges::of(plan, step) {
+    let properties = match GroupChanges::from_step(plan, step) {
         Some(changes) => Json::from_iter([(RESOURCES, created_in_group(step, &changes))]),
         None if matches!(step.action, Action::Create | Action::Replace) => {
             let members = step.after.as_ref()?.members()?.into_iter();
@@ -160,7 +160,7 @@ pub(super) fn created<'a>(plan: &Plan, step: &'a Step) -> Option<(Owner<'a>, Res
         target: &step.target.name,
         is_new: true,
         is_root: plan.is_group(&step.type_name)
-            && step.after.as_ref().is_some_and(|after| CallView::of(after).is_root()),
+            && step.after.as_ref().is_some_and(|after| CallView::new(after).is_root()),
     };
     Some((owner, ResourceProperties::new(step.type_name.clone(), properties)))
 }

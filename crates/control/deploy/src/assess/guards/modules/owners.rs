@@ -7,7 +7,7 @@
 
 use super::objects::{ProviderObject, created, existing};
 use crate::assess::Assessor;
-use crate::authorise::{Clearance, HIDDEN_RESOURCE};
+use crate::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::prepare::PreparedPlan;
 use crate::shared::same_object::has_same_global_id;
@@ -51,11 +51,11 @@ impl Assessor {
     /// either is a group.
     pub(super) async fn shared_with_groups(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         if deletes_or_changes_group(&prepared.plan) {
-            self.compare_with_groups(clearance, prepared).await
+            self.compare_with_groups(caller, prepared).await
         } else {
             Ok(Vec::new())
         }
@@ -66,13 +66,13 @@ impl Assessor {
     /// only for a project that has a group.
     pub(in crate::assess::guards) async fn overwritten_in_groups(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         if deletes_or_changes_group(&prepared.plan) {
             Ok(Vec::new())
         } else {
-            self.compare_with_groups(clearance, prepared).await
+            self.compare_with_groups(caller, prepared).await
         }
     }
 
@@ -110,7 +110,7 @@ impl Assessor {
     /// each step.
     async fn compare_with_groups(
         &self,
-        clearance: &Clearance,
+        caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let registry = &self.services.registry;
@@ -134,8 +134,8 @@ impl Assessor {
         let shared_targets = self.services.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
         let stack_names = self.names_in(plan, &rows).await?;
-        let hidden = clearance.hidden_among(&stack_names);
-        let reach = clearance.reach().await?;
+        let hidden = caller.hidden_among(&stack_names);
+        let reach = caller.reach().await?;
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
         let mut reported = BTreeSet::new();
@@ -177,7 +177,7 @@ impl Assessor {
                 .into_iter()
                 .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
                 .collect();
-            let mut namesakes = BTreeMap::<_, BTreeSet<_>>::new();
+            let mut name_conflicts = BTreeMap::<_, BTreeSet<_>>::new();
             for conflict in [
                 delete_conflicts(plan, &deletes, &objects),
                 import_conflicts(plan, &objects),
@@ -193,7 +193,7 @@ impl Assessor {
                 if conflict.is_unproven_between_roots() {
                     if conflict.deserves_warning(plan, &targets) {
                         let clause = conflict.equal_names(&stack_names, is_hidden);
-                        namesakes.entry(conflict.step.id).or_default().insert(clause);
+                        name_conflicts.entry(conflict.step.id).or_default().insert(clause);
                     }
                     continue;
                 }
@@ -204,7 +204,7 @@ impl Assessor {
                     found.push(conflict.diagnostic(&stack_names, is_hidden));
                 }
             }
-            let warnings = namesakes.into_iter();
+            let warnings = name_conflicts.into_iter();
             found.extend(warnings.filter_map(|(id, clauses)| Some(names_warning(plan.step(id)?, &clauses))));
         }
         Ok(found)
@@ -223,13 +223,13 @@ impl Assessor {
         let type_name = format!("{}_{}", affected.identity.provider, affected.identity.kind);
         let sides = [affected, other].map(|object| (location(&plan.project, object), None));
         let stored = scopes.compare(sides, &type_name.as_str().into(), false).await?;
-        let has_one_scope = stored == Comparison::of(true, Evidence::Scope);
+        let has_one_scope = stored == Comparison::new(true, Evidence::Scope);
         // A bucket's name is unique only within a scope, which a new target does not have yet.
         if has_one_scope || conflict.overwrites() && !affected.is_path() {
             return Ok(has_one_scope);
         }
         let [here, there] = [affected, other].map(|object| {
-            Place::of(&target_of(object, plan, targets), hints).of_object(&type_name, None, hints)
+            Place::from_target(&target_of(object, plan, targets), hints).of_object(&type_name, None, hints)
         });
         // A relative path starts at the directory that its provider is given.
         let has_other_directory = |key: &str| {
@@ -294,7 +294,7 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
         if is_whole {
             all.insert((&step.row, None), step);
         }
-        if let Some(changes) = GroupChanges::of(plan, step) {
+        if let Some(changes) = GroupChanges::from_step(plan, step) {
             all.extend(changes.deleted().map(|address| ((&step.row, Some(address)), step)));
         }
     }
@@ -385,7 +385,7 @@ fn delete_conflicts<'t, 'a>(
             identity.container_name.as_ref().and_then(|name| by_container.get(&(&identity.provider, name)));
         for other in inside.into_iter().flatten().copied() {
             if other.owner.row != *row && involves_group(other) {
-                let comparison = Comparison::of(true, Evidence::Container);
+                let comparison = Comparison::new(true, Evidence::Container);
                 all.push(Conflict { step, affected, other, comparison, is_import: false });
             }
         }
@@ -401,7 +401,7 @@ fn import_conflicts<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -
         if step.action == Action::Forget {
             forgotten.insert((&step.row, None));
         }
-        for object in GroupChanges::of(plan, step).into_iter().flat_map(|changes| changes.objects) {
+        for object in GroupChanges::from_step(plan, step).into_iter().flat_map(|changes| changes.objects) {
             if object.action == InnerAction::Adopt {
                 imported.insert((&step.row, Some(object.address)), step);
             } else if object.action == InnerAction::Forget {

@@ -38,14 +38,15 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
             _ => &object.echo,
         };
         let deletes_call = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
-        let deleted =
-            GroupChanges::of(plan, step).map(|changes| changes.deleted().collect()).unwrap_or_default();
+        let deleted = GroupChanges::from_step(plan, step)
+            .map(|changes| changes.deleted().collect())
+            .unwrap_or_default();
         Some(ModuleCall {
             step,
             object,
             deleted,
             is_requested: prepared
-                .handover
+                .attachments
                 .requested
                 .get(&step.id)
                 .is_some_and(|requested| requested.destroy || !requested.replace.is_empty()),
@@ -63,10 +64,10 @@ pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
     let mut reported = BTreeSet::new();
     let violation = |call: ModuleCall<'_>| {
         let declared =
-            || call.prevent_destroy_error(&CallView::of(call.step.after.as_ref()?).protected_resources());
+            || call.prevent_destroy_error(&CallView::new(call.step.after.as_ref()?).protected_resources());
         let found = call
             .safeguard_error()
-            .or_else(|| call.prevent_destroy_error(&CallView::of(&call.object.sent).protected_resources()))
+            .or_else(|| call.prevent_destroy_error(&CallView::new(&call.object.sent).protected_resources()))
             .or_else(declared)?;
         reported.insert(call.step.row.clone()).then_some(found)
     };
@@ -84,14 +85,14 @@ pub fn check_declared_protection<'d>(
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     found.extend(calls(prepared).filter_map(|call| {
-        call.prevent_destroy_error(&CallView::of(declared(call.step)?).protected_resources())
+        call.prevent_destroy_error(&CallView::new(declared(call.step)?).protected_resources())
     }));
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
 /// Whether the module of a call, as it was last applied, sets `prevent_destroy` on the object at an address.
 pub fn prevents_destroy(call: &Object, address: &str) -> bool {
-    CallView::of(&call.sent).protected_resources().contains(&without_keys(address).as_str())
+    CallView::new(&call.sent).protected_resources().contains(&without_keys(address).as_str())
 }
 
 impl ModuleCall<'_> {

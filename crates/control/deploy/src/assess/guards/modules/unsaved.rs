@@ -38,7 +38,10 @@ impl ModuleDecisions {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for one that names a call, and cannot be used.
-    pub(crate) fn of(prepared: &PreparedPlan, decisions: &Decisions) -> Result<Self, ControlError> {
+    pub(crate) fn from_decisions(
+        prepared: &PreparedPlan,
+        decisions: &Decisions,
+    ) -> Result<Self, ControlError> {
         let calls = calls(prepared);
         let mut split = Self { decided: BTreeMap::new(), others: Decisions::new(), refusals: Vec::new() };
         for (key, id) in decisions {
@@ -83,7 +86,7 @@ fn is_planned_import(prepared: &PreparedPlan, key: &str, id: &NativeId) -> bool 
         let steps = plan.steps.iter().filter(|step| plan.is_group(&step.type_name));
         steps
             .filter(|step| decision_names(plan, step).iter().any(|name| name == call))
-            .filter_map(|step| prepared.handover.requested.get(&step.id))
+            .filter_map(|step| prepared.attachments.requested.get(&step.id))
             .any(|requested| requested.import.get(&address.to_string()).is_some_and(|own| own == id.as_str()))
     })
 }

@@ -59,8 +59,8 @@ impl SecretRows {
     /// Notes the values that a row declares in the clear, which need no concealing.
     pub(super) fn add_public_values(&mut self, row: &Row) {
         if let Some(object) = &row.current {
-            let managed =
-                IgnoredChanges::of(row.declared_metadata()).map(|ignored| ignored.removed_from(&object.sent));
+            let managed = IgnoredChanges::from_metadata(row.declared_metadata())
+                .map(|ignored| ignored.removed_from(&object.sent));
             for_each_scalar(&managed.as_ref().unwrap_or(&object.sent).masked(), &mut |scalar| {
                 self.public.insert(canonical(scalar));
             });

@@ -38,7 +38,7 @@ pub struct Moment<'a> {
 
 impl<'a> Moment<'a> {
     /// The moment at which an operation started.
-    pub fn of(record: &'a OperationRecord) -> Self {
+    pub fn from_record(record: &'a OperationRecord) -> Self {
         Self { operation: Some(&record.id), at: record.started_at }
     }
 }
@@ -181,7 +181,7 @@ pub async fn redact_failures(
         }
     }
     let Some(oldest) = failed.iter().min_by_key(|record| record.started_at) else { return Ok(()) };
-    let moment = Moment::of(oldest);
+    let moment = Moment::from_record(oldest);
     let stacks: BTreeSet<StackId> = failed.iter().flat_map(|record| record.stacks.clone()).collect();
     let mut digests = Vec::new();
     for stack in &stacks {

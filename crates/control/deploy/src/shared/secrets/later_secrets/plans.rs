@@ -27,7 +27,8 @@ pub async fn conceal_plan(
     for row in foreign {
         other.extend(services.reader.row(row).await?.map(|row| row.stack));
     }
-    let mut secrets = with_paths_of(services, scan, &record.stacks, &other, Moment::of(record)).await?;
+    let mut secrets =
+        with_paths_of(services, scan, &record.stacks, &other, Moment::from_record(record)).await?;
     if secrets.is_empty() {
         return Ok(secrets);
     }

@@ -16,9 +16,9 @@ fn world() -> World {
 
 /// Kills a run after its first call is sent, and recovers it with a provider whose object `a-0` is `there`.
 fn recovered(world: &World, there: Option<Json>, orphan_millis: Option<u64>, caller_died: bool) -> Run {
-    let run = world.run(Provider::of(world));
+    let run = world.run(Provider::from_world(world));
     let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));
-    let mut provider = Provider::of(world);
+    let mut provider = Provider::from_world(world);
     provider.objects.extend(there.map(|properties| ("a-0".to_owned(), properties)));
     let mut recovered =
         Run::recovered_with(world, &run, intent.expect("a call") + 1, provider, |operation| {
@@ -47,15 +47,16 @@ fn a_call_of_a_process_that_may_live_is_not_repeated_before_its_deadline() {
     let mut world = world();
     let row = world.existing("a", json!({"name": "a"}));
     world.delete("a", &row, &[]);
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));
     for may_live in [false, true] {
         let cut = intent.expect("a call") + 1;
-        let mut recovered = Run::recovered_with(&world, &run, cut, Provider::of(&world), |operation| {
-            if may_live {
-                operation.note_caller_may_live();
-            }
-        });
+        let mut recovered =
+            Run::recovered_with(&world, &run, cut, Provider::from_world(&world), |operation| {
+                if may_live {
+                    operation.note_caller_may_live();
+                }
+            });
         recovered.finish();
         assert_eq!(recovered.status(), (OperationStatus::Succeeded, None));
         assert_eq!(took(&recovered) >= TIMEOUT_MILLIS, may_live, "{} ms", took(&recovered));
@@ -120,7 +121,7 @@ fn an_answer_that_still_has_what_was_to_be_removed_is_a_failure_and_not_the_base
     let before = json!({"ref0": {"members": ["a", "b"]}});
     let row = world.existing("a", before.clone());
     world.update("a", &row, json!({"ref0": {"members": ["a"]}}), &[]);
-    let run = world.run(Provider::of(&world).on("a", "update", &[Reply::Ignored]));
+    let run = world.run(Provider::from_world(&world).on("a", "update", &[Reply::Ignored]));
     assert_eq!(
         run.status().1.expect("it failed").message,
         "The provider reported success, but `a.ref0.members` still has an element that the update was to remove."
@@ -136,9 +137,9 @@ fn an_interrupted_rename_is_found_under_its_new_name_and_deposes_nothing() {
     });
     let row = world.existing("a", json!({"name": "a"}));
     world.update("a", &row, json!({"name": "b"}), &[]).after = Some(Planned::Plain(json!({"name": "b"})));
-    let run = world.run(Provider::of(&world));
+    let run = world.run(Provider::from_world(&world));
     let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));
-    let mut provider = Provider::of(&world);
+    let mut provider = Provider::from_world(&world);
     provider.objects.clear();
     provider.objects.insert("b-0".to_owned(), json!({"name": "b"}));
     let mut recovered = Run::recovered(&world, &run, intent.expect("a call") + 1, provider);

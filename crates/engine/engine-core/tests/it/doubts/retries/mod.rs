@@ -32,7 +32,7 @@ fn change(verb: &'static str, replies: &[Reply]) -> (World, Provider) {
         "update" => world.update("a", &row, json!({"size": 2}), &[]),
         _ => world.delete("a", &row, &[]),
     };
-    let provider = Provider::of(&world).on("a", verb, replies);
+    let provider = Provider::from_world(&world).on("a", verb, replies);
     (world, provider)
 }
 
