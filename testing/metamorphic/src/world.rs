@@ -141,7 +141,7 @@ impl<'s> World<'s> {
             via: formwork_control::Via::default(),
         };
         if self.project.as_str().is_empty() {
-            let project = runtime.block_on(control.projects().create(&principal, "random"));
+            let project = runtime.block_on(control.projects.create(&principal, "random"));
             self.project = project.map_err(|error| Violation::stuck(told(&error)))?.id;
         }
         let principal = Principal { default_project: Some(self.project.clone()), ..principal };
@@ -174,7 +174,7 @@ impl<'s> World<'s> {
 
     pub(crate) fn plan(&self, forma: &Arc<Forma>) -> Result<PlannedForma, Violation> {
         let Life { runtime, control, principal } = self.alive()?;
-        let planned = runtime.block_on(control.formae().plan(principal, &self.request(forma)));
+        let planned = runtime.block_on(control.formae.plan(principal, &self.request(forma)));
         planned.map_err(|error| Violation::new("what can be declared can be planned", told(&error)))
     }
 
@@ -182,7 +182,7 @@ impl<'s> World<'s> {
     pub(crate) fn apply(&self, forma: &Arc<Forma>) -> Result<(AppliedForma, Ended), Violation> {
         let Life { runtime, control, principal } = self.alive()?;
         runtime.block_on(async {
-            let applied = control.formae().apply(principal, self.request(forma)).await;
+            let applied = control.formae.apply(principal, self.request(forma)).await;
             let applied =
                 applied.map_err(|error| Violation::new("what can be planned can be begun", told(&error)))?;
             let ended = match &applied.operation {
@@ -195,8 +195,8 @@ impl<'s> World<'s> {
 
     pub(crate) async fn ended(&self, operation: &OperationId) -> Result<Ended, Violation> {
         let Life { control, principal, .. } = self.alive()?;
-        control.operations().wait(operation).await.map_err(|error| Violation::stuck(told(&error)))?;
-        let record = control.operations().record(principal, operation).await;
+        control.operations.wait(operation).await.map_err(|error| Violation::stuck(told(&error)))?;
+        let record = control.operations.record(principal, operation).await;
         let record = record.map_err(|error| Violation::stuck(told(&error)))?;
         Ok(match (record.status, record.failure) {
             (OperationStatus::Succeeded, _) => Ended::Well,
@@ -212,7 +212,7 @@ impl<'s> World<'s> {
             let what = DestroySelector::Declared(Arc::clone(forma));
             let request =
                 DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-            let destroyed = control.formae().destroy(principal, &request).await;
+            let destroyed = control.formae.destroy(principal, &request).await;
             let destroyed =
                 destroyed.map_err(|error| Violation::new("what exists can be destroyed", told(&error)))?;
             let ended = match &destroyed.operation {
@@ -231,7 +231,7 @@ impl<'s> World<'s> {
         let Life { runtime, control, principal } =
             self.life.take().ok_or_else(|| Violation::stuck("dead"))?;
         let began = runtime.block_on(async {
-            let applied = control.formae().apply(&principal, self.request(forma)).await;
+            let applied = control.formae.apply(&principal, self.request(forma)).await;
             let applied =
                 applied.map_err(|error| Violation::new("what can be planned can be begun", told(&error)))?;
             for _ in 0..LOOKS {
@@ -255,7 +255,7 @@ impl<'s> World<'s> {
         let Some(operation) = began? else { return Ok(Ended::Idle) };
         let Life { runtime, control, .. } = self.alive()?;
         runtime.block_on(async {
-            let recovered = control.instance().recover(&|_| true).await;
+            let recovered = control.instance.recover(&|_| true).await;
             recovered.map_err(|error| Violation::new("what was cut off can be recovered", told(&error)))?;
             self.ended(&operation).await
         })

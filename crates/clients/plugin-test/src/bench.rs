@@ -83,7 +83,7 @@ impl Bench {
             trace: None,
             via: formwork_control::Via::default(),
         };
-        let project = control.projects().create(&principal, NAME).await.map_err(BenchError::Control)?;
+        let project = control.projects.create(&principal, NAME).await.map_err(BenchError::Control)?;
         let principal = Principal { default_project: Some(project.id), ..principal };
         Ok(Self { control, principal, served: Served(served), state: Mutex::default() })
     }
@@ -95,10 +95,10 @@ impl Bench {
 
     /// Waits for the end of an operation, and returns its failure as the error.
     async fn wait_for_success(&self, deploy: &Deploy) -> Result<(), String> {
-        self.control.operations().wait(&deploy.operation).await.map_err(|error| error_text(&error))?;
+        self.control.operations.wait(&deploy.operation).await.map_err(|error| error_text(&error))?;
         let record = self
             .control
-            .operations()
+            .operations
             .record(&self.principal, &deploy.operation)
             .await
             .map_err(|error| error_text(&error))?;
@@ -113,7 +113,7 @@ impl Bench {
     async fn rows(&self) -> Result<Vec<Row>, String> {
         let view = self
             .control
-            .formation_views()
+            .formation_views
             .get(&self.principal, &self.formation()?)
             .await
             .map_err(|error| error_text(&error))?;
@@ -170,7 +170,7 @@ impl Deployer for Bench {
         let deploy = if let Some(id) = known {
             let request =
                 UpdateFormation { template: Some(template), on_failure, ..UpdateFormation::default() };
-            self.control.formations().update(&self.principal, &id, request).await
+            self.control.formations.update(&self.principal, &id, request).await
         } else {
             let request = CreateFormation {
                 project_id: None,
@@ -181,7 +181,7 @@ impl Deployer for Bench {
                 on_failure,
                 options: RequestOptions::default(),
             };
-            self.control.formations().create(&self.principal, request).await
+            self.control.formations.create(&self.principal, request).await
         };
         let deploy = deploy.map_err(|error| error_text(&error))?;
         self.state.lock().formation = Some(deploy.formation.clone());
@@ -202,7 +202,7 @@ impl Deployer for Bench {
         };
         let planned = self
             .control
-            .formations()
+            .formations
             .plan(&self.principal, request)
             .await
             .map_err(|error| error_text(&error))?;
@@ -229,7 +229,7 @@ impl Deployer for Bench {
     async fn drift(&self) -> Result<BTreeMap<String, Drift>, String> {
         let drift = self
             .control
-            .drift_reports()
+            .drift_reports
             .formation(&self.principal, &self.formation()?)
             .await
             .map_err(|error| error_text(&error))?;
@@ -245,7 +245,7 @@ impl Deployer for Bench {
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
         let found =
-            self.control.formations().discover(&self.principal, &formation, DiscoveryScope::Others).await;
+            self.control.formations.discover(&self.principal, &formation, DiscoveryScope::Others).await;
         let found = found.map_err(|error| error_text(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
@@ -258,14 +258,14 @@ impl Deployer for Bench {
 
     /// Whether a property is write-only or opaque, so that its value cannot be compared.
     fn is_hidden(&self, type_name: &TypeName, property: &str) -> bool {
-        let rules = self.control.types().catalog().get(type_name);
+        let rules = self.control.types.catalog().get(type_name);
         let schema = rules.as_ref().map(|rules| rules.schema().clone());
         let hint = schema.as_ref().and_then(|schema| Some(&schema.property(property)?.hint));
         hint.is_some_and(|hint| hint.write_only || hint.opaque)
     }
 
     fn hints(&self, type_name: &TypeName) -> Option<TypeHints> {
-        self.control.types().catalog().get(type_name).map(|rules| hints_of(&*rules))
+        self.control.types.catalog().get(type_name).map(|rules| hints_of(&*rules))
     }
 
     /// The properties that the engine last sent for each object.
@@ -279,7 +279,7 @@ impl Deployer for Bench {
 
     /// Whether discovery covers a type.
     fn is_discovered(&self, type_name: &TypeName) -> bool {
-        self.control.types().catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
+        self.control.types.catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
     }
 
     /// Creates an unmanaged object from the declaration `label`, by calling the plugin directly.
@@ -331,7 +331,7 @@ impl Deployer for Bench {
     /// Deletes the formation, if there is one, and waits for the operation to end.
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state.lock().formation.take() else { return Ok(()) };
-        let deploy = self.control.formations().delete(&self.principal, &id, &RequestOptions::default()).await;
+        let deploy = self.control.formations.delete(&self.principal, &id, &RequestOptions::default()).await;
         self.wait_for_success(&deploy.map_err(|error| error_text(&error))?).await
     }
 }

@@ -33,7 +33,7 @@ async fn plans(what: &str, world: &World, forma: &Json, changing: usize) -> Resu
     for _ in 0..RUNS {
         let began = Instant::now();
         let request = World::reconciling(formwork_forma_model::wire::read(&text, &world.project)?);
-        let planned = world.control.formae().plan(&world.admin, &request).await?;
+        let planned = world.control.formae.plan(&world.admin, &request).await?;
         times.push(began.elapsed());
         assert_eq!(planned.changes.iter().filter(|change| change.action != "no-op").count(), changing);
     }
@@ -64,7 +64,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         world.put(&format!("stray{at}"), "one label for all");
     }
     for what in ["discover as many again", "discover, nothing new"] {
-        let all = timed(what, Box::pin(world.control.discovery().discover(&world.admin, None, None))).await?;
+        let all = timed(what, Box::pin(world.control.discovery.discover(&world.admin, None, None))).await?;
         assert_eq!(all.found.len(), RESOURCES);
     }
     Ok(())

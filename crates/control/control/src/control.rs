@@ -61,46 +61,84 @@ pub struct ControlOptions {
     pub engine: EngineOptions,
 }
 
-/// The use cases of one store, with an accessor for each. It has no behaviour of its own.
+/// The use cases of one store, with a field for each. It has no behaviour of its own.
 pub struct Control {
-    authentication: Authentication,
-    audit_log: AuditLog,
-    users: Arc<Users>,
-    tokens: Arc<Tokens>,
-    logins: Arc<Logins>,
-    identity_providers: IdentityProviders,
-    sign_on_rules: SignOnRules,
-    sign_in: SignIn,
-    instance: Arc<Instance>,
-    types: ResourceTypes,
-    operations: Arc<Operations>,
-    history: History,
-    overview: Overview,
-    notifier: Arc<Notifier>,
-    reviews: Arc<Reviews>,
-    rotation_schedules: RotationSchedules,
-    rules: Rules,
-    sent_code: Arc<SentCode>,
-    templates: Arc<Templates>,
-    formation_views: Arc<FormationViews>,
-    formations: Arc<Formations>,
-    formae: Arc<Formae>,
-    state: Arc<State>,
-    sync: Syncer,
-    discovery: Discovery,
-    stack_policies: StackPolicies,
-    reaper: Reaper,
-    job_leases: JobLeases,
-    restored_work: RestoredWork,
-    inventory: Inventory,
-    drift_reports: DriftReports,
-    forma_graphs: FormaGraphs,
-    lookups: Lookups,
-    extractor: Extractor,
-    monitoring: Monitoring,
-    projects: Projects,
-    resources: Arc<Resources>,
-    gatekeeper: Gatekeeper,
+    /// Identifies the caller of a request from its bearer token.
+    pub authentication: Authentication,
+    /// Lists the entries of the audit log.
+    pub audit_log: AuditLog,
+    /// Manages users, their policies and their logins.
+    pub users: Arc<Users>,
+    /// Creates, lists and deletes access tokens.
+    pub tokens: Arc<Tokens>,
+    /// Lists and ends logins, and describes the caller.
+    pub logins: Arc<Logins>,
+    /// Manages identity providers.
+    pub identity_providers: IdentityProviders,
+    /// Manages sign-on rules.
+    pub sign_on_rules: SignOnRules,
+    /// Signs in people and CI jobs through identity providers.
+    pub sign_in: SignIn,
+    /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
+    pub instance: Arc<Instance>,
+    /// Lists the resource types and the installed plugins.
+    pub types: ResourceTypes,
+    /// Lists, follows and cancels operations.
+    pub operations: Arc<Operations>,
+    /// Shows who changed what, and when.
+    pub history: History,
+    /// Summarises the stacks, the resources and the references of a project.
+    pub overview: Overview,
+    /// Prepares the webhook deliveries of the events about stacks.
+    pub notifier: Arc<Notifier>,
+    /// Submits, decides and applies reviews, and sets the stacks that require them.
+    pub reviews: Arc<Reviews>,
+    /// Runs the schedules of generators.
+    pub rotation_schedules: RotationSchedules,
+    /// Stores and tests the rules that judge plans.
+    pub rules: Rules,
+    /// Stores, reads and prunes the code that callers send.
+    pub sent_code: Arc<SentCode>,
+    /// Checks and lowers templates, independently of any formation.
+    pub templates: Arc<Templates>,
+    /// Shows formations with their revisions and operations.
+    pub formation_views: Arc<FormationViews>,
+    /// Plans, creates, updates and deletes formations, and applies saved plans.
+    pub formations: Arc<Formations>,
+    /// Checks, plans, applies and destroys formae.
+    pub formae: Arc<Formae>,
+    /// Shows and edits the state of forma stacks, and resolves their outputs.
+    pub state: Arc<State>,
+    /// Reads managed objects from their providers and records drift.
+    pub sync: Syncer,
+    /// Finds unmanaged resources on targets and records them.
+    pub discovery: Discovery,
+    /// Enforces the TTL and auto-reconcile policies of stacks.
+    pub stack_policies: StackPolicies,
+    /// Reaps targets that have been unreachable for too long.
+    pub reaper: Reaper,
+    /// Assigns each background job to one of the agents that share a store.
+    pub job_leases: JobLeases,
+    /// Lists, resumes and discards the work that a restore has paused.
+    pub restored_work: RestoredWork,
+    /// Lists and counts the stacks, resources, targets and policies of a project.
+    pub inventory: Inventory,
+    /// Reads objects from their providers and reports their drift.
+    pub drift_reports: DriftReports,
+    /// Builds the dependency graph of a forma.
+    pub forma_graphs: FormaGraphs,
+    /// Reads data sources and outputs for a forma that is being evaluated.
+    pub lookups: Lookups,
+    /// Generates formae and templates from the state, from discovered resources and from Terraform state.
+    pub extractor: Extractor,
+    /// Collects the figures for the metrics endpoint.
+    pub monitoring: Monitoring,
+    /// Creates, lists, updates and deletes projects.
+    pub projects: Projects,
+    /// Reads and writes platform resources directly, outside any deploy.
+    pub resources: Arc<Resources>,
+    /// Runs the first permission check of a use case for a request whose body is invalid.
+    pub gatekeeper: Gatekeeper,
 }
 
 impl Control {
@@ -282,196 +320,6 @@ impl Control {
             formae,
             resources,
         }
-    }
-
-    /// Identifies the caller of a request from its bearer token.
-    pub fn authentication(&self) -> &Authentication {
-        &self.authentication
-    }
-
-    /// Runs the schedules of generators.
-    pub fn rotation_schedules(&self) -> &RotationSchedules {
-        &self.rotation_schedules
-    }
-
-    /// Lists the entries of the audit log.
-    pub fn audit_log(&self) -> &AuditLog {
-        &self.audit_log
-    }
-
-    /// Manages users, their policies and their logins.
-    pub fn users(&self) -> &Users {
-        &self.users
-    }
-
-    /// Creates, lists and deletes access tokens.
-    pub fn tokens(&self) -> &Tokens {
-        &self.tokens
-    }
-
-    /// Lists and ends logins, and describes the caller.
-    pub fn logins(&self) -> &Logins {
-        &self.logins
-    }
-
-    /// Manages identity providers.
-    pub fn identity_providers(&self) -> &IdentityProviders {
-        &self.identity_providers
-    }
-
-    /// Manages sign-on rules.
-    pub fn sign_on_rules(&self) -> &SignOnRules {
-        &self.sign_on_rules
-    }
-
-    /// Signs in people and CI jobs through identity providers.
-    pub fn sign_in(&self) -> &SignIn {
-        &self.sign_in
-    }
-
-    /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
-    pub fn instance(&self) -> &Instance {
-        &self.instance
-    }
-
-    /// Lists the resource types and the installed plugins.
-    pub fn types(&self) -> &ResourceTypes {
-        &self.types
-    }
-
-    /// Lists, follows and cancels operations.
-    pub fn operations(&self) -> &Operations {
-        &self.operations
-    }
-
-    /// Shows who changed what, and when.
-    pub fn history(&self) -> &History {
-        &self.history
-    }
-
-    /// Prepares the webhook deliveries of the events about stacks.
-    pub fn notifier(&self) -> &Notifier {
-        &self.notifier
-    }
-
-    /// Summarises the stacks, the resources and the references of a project.
-    pub fn overview(&self) -> &Overview {
-        &self.overview
-    }
-
-    /// Submits, decides and applies reviews, and sets the stacks that require them.
-    pub fn reviews(&self) -> &Reviews {
-        &self.reviews
-    }
-
-    /// Stores and tests the rules that judge plans.
-    pub fn rules(&self) -> &Rules {
-        &self.rules
-    }
-
-    /// Stores, reads and prunes the code that callers send.
-    pub fn sent_code(&self) -> &Arc<SentCode> {
-        &self.sent_code
-    }
-
-    /// Checks and lowers templates, independently of any formation.
-    pub fn templates(&self) -> &Templates {
-        &self.templates
-    }
-
-    /// Shows formations with their revisions and operations.
-    pub fn formation_views(&self) -> &FormationViews {
-        &self.formation_views
-    }
-
-    /// Plans, creates, updates and deletes formations, and applies saved plans.
-    pub fn formations(&self) -> &Formations {
-        &self.formations
-    }
-
-    /// Checks, plans, applies and destroys formae.
-    pub fn formae(&self) -> &Formae {
-        &self.formae
-    }
-
-    /// Shows and edits the state of forma stacks, and resolves their outputs.
-    pub fn state(&self) -> &State {
-        &self.state
-    }
-
-    /// Reads managed objects from their providers and records drift.
-    pub fn sync(&self) -> &Syncer {
-        &self.sync
-    }
-
-    /// Finds unmanaged resources on targets and records them.
-    pub fn discovery(&self) -> &Discovery {
-        &self.discovery
-    }
-
-    /// Enforces the TTL and auto-reconcile policies of stacks.
-    pub fn stack_policies(&self) -> &StackPolicies {
-        &self.stack_policies
-    }
-
-    /// Reaps targets that have been unreachable for too long.
-    pub fn reaper(&self) -> &Reaper {
-        &self.reaper
-    }
-
-    /// Assigns each background job to one of the agents that share a store.
-    pub fn job_leases(&self) -> &JobLeases {
-        &self.job_leases
-    }
-
-    /// Lists, resumes and discards the work that a restore has paused.
-    pub fn restored_work(&self) -> &RestoredWork {
-        &self.restored_work
-    }
-
-    /// Lists and counts the stacks, resources, targets and policies of a project.
-    pub fn inventory(&self) -> &Inventory {
-        &self.inventory
-    }
-
-    /// Reads objects from their providers and reports their drift.
-    pub fn drift_reports(&self) -> &DriftReports {
-        &self.drift_reports
-    }
-
-    /// Builds the dependency graph of a forma.
-    pub fn forma_graphs(&self) -> &FormaGraphs {
-        &self.forma_graphs
-    }
-
-    /// Reads data sources and outputs for a forma that is being evaluated.
-    pub fn lookups(&self) -> &Lookups {
-        &self.lookups
-    }
-
-    /// Generates formae and templates from the state, from discovered resources and from Terraform state.
-    pub fn extractor(&self) -> &Extractor {
-        &self.extractor
-    }
-
-    /// Collects the figures for the metrics endpoint.
-    pub fn monitoring(&self) -> &Monitoring {
-        &self.monitoring
-    }
-
-    /// Creates, lists, updates and deletes projects.
-    pub fn projects(&self) -> &Projects {
-        &self.projects
-    }
-
-    /// Reads and writes platform resources directly, outside any deploy.
-    pub fn resources(&self) -> &Resources {
-        &self.resources
-    }
-
-    /// Runs the first permission check of a use case for a request whose body is invalid.
-    pub fn gatekeeper(&self) -> &Gatekeeper {
-        &self.gatekeeper
     }
 }
 

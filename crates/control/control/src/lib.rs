@@ -1,8 +1,8 @@
 //! Builds all use cases, and is the only way to them for the server and the clients.
 //!
 //! Each use case is a struct that keeps the shared [`Services`](formwork_services::services::Services) and the other
-//! parts that it calls. [`Control`] builds them and has an accessor for each, so a command or route is one call such as
-//! `control.formae().apply(..)`.
+//! parts that it calls. [`Control`] builds them and has a field for each, so a command or route is one call such as
+//! `control.formae.apply(..)`.
 //!
 //! | where | use cases |
 //! |---|---|

@@ -141,7 +141,7 @@ pub(crate) async fn check(
         ids.extend(parameters.iter().map(|(_, id)| id.to_owned()));
     }
     if let Some(Caller(principal)) = parts.extensions.get::<Caller>().cloned() {
-        app.control.resources().check_no_approval_needed(&principal, &action, &ids).await?;
+        app.control.resources.check_no_approval_needed(&principal, &action, &ids).await?;
     }
     Ok(next.run(Request::from_parts(parts, body)).await)
 }

@@ -47,7 +47,7 @@ pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, Api
     if !is_bearer || given.next().is_some() {
         return Err(refused());
     }
-    let principal = app.control.authentication().authenticate(&Secret::new(token.to_owned())).await?;
+    let principal = app.control.authentication.authenticate(&Secret::new(token.to_owned())).await?;
     Ok(Caller(Principal { trace: request_context::traceparent(), ..principal }))
 }
 

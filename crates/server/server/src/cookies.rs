@@ -90,7 +90,7 @@ pub(crate) async fn person(
     headers: &HeaderMap,
 ) -> Result<Option<Principal>, ApiFailure> {
     let Some(token) = LOGIN.read(site, headers) else { return Ok(None) };
-    let principal = control.authentication().authenticate(&token).await?;
+    let principal = control.authentication.authenticate(&token).await?;
     if principal.via.login_id.is_none() || principal.via.is_job {
         return Err(ApiFailure::new(ErrorCode::Unauthorized, "The cookie must hold the login of a person."));
     }
@@ -112,7 +112,7 @@ pub(crate) async fn end_login(
 ) -> Result<(), ApiFailure> {
     check_same_origin(site, headers)?;
     match person(control, site, &Method::POST, headers).await {
-        Ok(Some(person)) => Ok(control.logins().delete(&person, "current").await?),
+        Ok(Some(person)) => Ok(control.logins.delete(&person, "current").await?),
         Err(failure) if !failure.is_unauthorized() => Err(failure),
         _ => Ok(()),
     }

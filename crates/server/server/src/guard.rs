@@ -84,7 +84,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
 /// Makes the project in a query's `default_project` the caller's default.
 async fn choose_default_project(app: &App, caller: &mut Principal, uri: &Uri) -> Result<(), ApiFailure> {
     if let Some(given) = Query::default_project(uri)? {
-        let project = app.control.projects().id_of(caller, &given).await?;
+        let project = app.control.projects.id_of(caller, &given).await?;
         caller.default_project = Some(project);
     }
     Ok(())
@@ -92,7 +92,7 @@ async fn choose_default_project(app: &App, caller: &mut Principal, uri: &Uri) ->
 
 /// Fails on a server that was left running during a rotation: it would accept, sign and encrypt with the retired key.
 async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
-    if app.control.instance().probe_store().await? {
+    if app.control.instance.probe_store().await? {
         return Ok(());
     }
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
@@ -118,7 +118,7 @@ pub(crate) async fn admit(
     let is_about_project = known.as_ref().is_some_and(|known| known.contains(&PROJECT_ID));
     let reader = if is_about_project { reader_of_chosen_project(&request, &query) } else { None };
     if let Some(Caller(principal)) = reader
-        && let Err(error) = app.control.projects().check_default_project(&principal).await
+        && let Err(error) = app.control.projects.check_default_project(&principal).await
     {
         return ApiFailure::from(error).into_response();
     }

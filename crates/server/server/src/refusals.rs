@@ -11,7 +11,7 @@ use formwork_control::Refusal;
 pub(crate) async fn audit(State(app): State<App>, request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     if let Some(refusal) = response.extensions_mut().remove::<Refusal>()
-        && let Err(error) = app.control.audit_log().record_refusal(refusal).await
+        && let Err(error) = app.control.audit_log.record_refusal(refusal).await
     {
         tracing::warn!(error = &error as &dyn std::error::Error, "a refusal was not audited");
     }

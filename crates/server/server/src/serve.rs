@@ -185,7 +185,7 @@ pub async fn run(control: Arc<Control>, listeners: Listeners, options: ServerOpt
     let stopping = async {
         shutdown.triggered().await;
         // This runs while the connections drain, because requests wait for the operations that it stops.
-        control.instance().shutdown(grace).await;
+        control.instance.shutdown(grace).await;
     };
     tokio::join!(serve(listeners, router, shutdown.clone(), grace), stopping);
 }

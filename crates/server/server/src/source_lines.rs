@@ -40,7 +40,7 @@ impl SentTemplate {
         if !has_places(answer) {
             return;
         }
-        let Some(source) = app.control.templates().masked_source(text).await else { return };
+        let Some(source) = app.control.templates.masked_source(text).await else { return };
         for list in LISTS {
             for detail in answer.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten() {
                 add_lines(detail, &source);

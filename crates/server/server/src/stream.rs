@@ -31,10 +31,10 @@ pub(crate) async fn follow(
 ) -> Result<Response, ApiFailure> {
     let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
     // This read fails with an HTTP error, before the stream begins, if the operation is missing or not visible.
-    app.control.operations().events(&principal, &operation, after, 1).await?;
+    app.control.operations.events(&principal, &operation, after, 1).await?;
     let now = Instant::now();
     let stream = EventStream {
-        signal: app.control.operations().event_signal(),
+        signal: app.control.operations.event_signal(),
         heartbeat_at: now + app.options.heartbeat,
         ends_at: now + app.options.stream_lifetime,
         principal,
@@ -94,9 +94,9 @@ impl EventStream {
     async fn read(&mut self) -> Result<(), ControlError> {
         let control = &self.app.control;
         let principal = &self.principal;
-        let events = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
+        let events = control.operations.events(principal, &self.operation, self.after, BATCH).await?;
         if events.is_empty() && self.may_be_over {
-            let record = control.operations().record(principal, &self.operation).await?;
+            let record = control.operations.record(principal, &self.operation).await?;
             if record.status.is_final() {
                 return self.end(record).await;
             }
@@ -114,7 +114,7 @@ impl EventStream {
     async fn end(&mut self, record: formwork_core_model::OperationRecord) -> Result<(), ControlError> {
         let control = &self.app.control;
         let principal = &self.principal;
-        let late = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
+        let late = control.operations.events(principal, &self.operation, self.after, BATCH).await?;
         if !late.is_empty() {
             // They are read by the next round; the operation is over in any case.
             return Ok(());
@@ -141,7 +141,7 @@ impl EventStream {
         if Instant::now() >= self.heartbeat_at {
             self.heartbeat_at = Instant::now() + self.app.options.heartbeat;
             self.may_be_over = true;
-            let waiting = self.app.control.operations().waiting(&self.operation);
+            let waiting = self.app.control.operations.waiting(&self.operation);
             let waiting: Vec<_> = waiting.iter().map(views::waiting).collect();
             self.queue.push_back(Event::default().comment("heartbeat"));
             self.queue.extend(encoded(Event::default().event("waiting"), &waiting));

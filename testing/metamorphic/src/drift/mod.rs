@@ -180,19 +180,19 @@ impl Sequence<'_> {
     fn drift(&self) -> Result<Changes, Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
         let found =
-            runtime.block_on(control.drift_reports().project(principal, None)).map_err(Violation::stuck)?;
+            runtime.block_on(control.drift_reports.project(principal, None)).map_err(Violation::stuck)?;
         Ok(found.stacks.iter().flat_map(|stack| &stack.resources).flat_map(changes_of).collect())
     }
 
     fn synchronized(&self) -> Result<Changes, Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
-        let seen = runtime.block_on(control.sync().synchronize(principal, &Synchronize::default()));
+        let seen = runtime.block_on(control.sync.synchronize(principal, &Synchronize::default()));
         Ok(seen.map_err(Violation::stuck)?.drifted.iter().flat_map(|(_, drift)| changes_of(drift)).collect())
     }
 
     fn check_apply_is_rejected(&self) -> Result<(), Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
-        let refused = runtime.block_on(control.formae().apply(principal, request(&self.forma))).err();
+        let refused = runtime.block_on(control.formae.apply(principal, request(&self.forma))).err();
         check_equal(
             "drift is not overwritten unasked",
             &Some(ErrorCode::Drifted),
@@ -203,7 +203,7 @@ impl Sequence<'_> {
     fn apply(&mut self, force: bool) -> Result<(), Violation> {
         const LAW: &str = "what is absorbed or forced can be applied";
         let Life { runtime, control, principal } = self.world.alive()?;
-        let begun = runtime.block_on(control.formae().apply(
+        let begun = runtime.block_on(control.formae.apply(
             principal,
             ApplyForma {
                 options: RequestOptions { force, ..RequestOptions::default() },

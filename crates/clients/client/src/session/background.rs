@@ -56,7 +56,7 @@ async fn sync(control: &Control, settings: &Settings) {
     let mut timers = SyncTimers::default();
     loop {
         sleep(settings.tick).await;
-        match control.sync().synchronize_due(&mut timers, &cadence).await {
+        match control.sync.synchronize_due(&mut timers, &cadence).await {
             Ok(Some(seen)) => log_sync(&seen),
             Ok(None) => {}
             Err(error) => warn(&error, "cannot sync objects"),
@@ -69,7 +69,7 @@ async fn discover(control: &Control, interval: Duration, tick: Duration) {
     let mut timers = DiscoveryTimers::default();
     loop {
         sleep(tick).await;
-        match control.discovery().discover_due(&mut timers, millis(interval)).await {
+        match control.discovery.discover_due(&mut timers, millis(interval)).await {
             Ok(Some(all)) => {
                 tracing::info!(found = all.found.len(), "discovered");
                 for (at, skipped) in all.left_out {
@@ -89,15 +89,15 @@ async fn act_on_policies(control: &Control, tick: Duration) {
     let mut rotations = RotationTimers::default();
     loop {
         sleep(tick).await;
-        match control.stack_policies().act_on_policies(&mut timers).await {
+        match control.stack_policies.act_on_policies(&mut timers).await {
             Ok(actions) => actions.into_iter().for_each(log_action),
             Err(error) => warn(&error, "cannot check stack policies"),
         }
-        match control.rotation_schedules().rotate_due(&mut rotations, formwork_server::plan_document).await {
+        match control.rotation_schedules.rotate_due(&mut rotations, formwork_server::plan_document).await {
             Ok(actions) => actions.into_iter().for_each(log_action),
             Err(error) => warn(&error, "cannot check the schedules of generators"),
         }
-        if let Err(error) = control.reviews().announce_status_changes().await {
+        if let Err(error) = control.reviews.announce_status_changes().await {
             warn(&error, "cannot check the statuses of reviews");
         }
         // Tests count these lines to know that a policy had its chance.
@@ -111,7 +111,7 @@ async fn reap(control: &Control, settings: &Settings) {
         settings.sync.others.unwrap_or(MAX_REAP_INTERVAL).clamp(MIN_REAP_INTERVAL, MAX_REAP_INTERVAL);
     loop {
         sleep(interval).await;
-        match control.reaper().reap_everywhere().await {
+        match control.reaper.reap_everywhere().await {
             Ok(all) => {
                 for ReapReport { project, targets, operation } in all {
                     tracing::warn!(%project, ?targets, %operation, "reaped targets that were unreachable for too long");
@@ -126,10 +126,10 @@ async fn reap(control: &Control, settings: &Settings) {
 async fn purge_regularly(control: &Control) {
     loop {
         purge(control).await;
-        if let Err(error) = control.logins().prune().await {
+        if let Err(error) = control.logins.prune().await {
             warn(&error, "cannot delete expired logins");
         }
-        if let Err(error) = control.sent_code().prune().await {
+        if let Err(error) = control.sent_code.prune().await {
             warn(&error, "cannot delete unused modules");
         }
         sleep(PURGE_INTERVAL).await;
@@ -138,7 +138,7 @@ async fn purge_regularly(control: &Control) {
 
 /// Purges content that is past its project's retention period.
 pub(super) async fn purge(control: &Control) {
-    match control.projects().purge_expired_content().await {
+    match control.projects.purge_expired_content().await {
         Ok(0) => {}
         Ok(count) => tracing::info!(count, "purged the content of old generations and traces"),
         Err(error) => warn(&error, "cannot purge the content of old generations and traces"),

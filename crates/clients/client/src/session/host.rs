@@ -139,7 +139,7 @@ impl Host {
         let key = InstanceKey::generate();
         let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
-        control.tokens().admin_token(&token, "nowhere").await?;
+        control.tokens.admin_token(&token, "nowhere").await?;
         let client = in_process(context, &control, &agents, token.clone());
         Ok(Self {
             context: context.clone(),
@@ -169,7 +169,7 @@ impl Host {
         let owner = Holder::command(now_millis()).owner();
         let opened = open_with(store, key, options(owner), types).await;
         if let Ok((control, _)) = &opened {
-            control.instance().shutdown(GRACE).await;
+            control.instance.shutdown(GRACE).await;
         }
         plugins.stop().await;
         opened.map(drop)
@@ -283,7 +283,7 @@ impl Host {
             return self.resumer.resume_canceled().await;
         }
         // The engine itself knows which processes of this data directory are dead.
-        for operation in self.control.instance().recover(&|_| false).await? {
+        for operation in self.control.instance.recover(&|_| false).await? {
             self.context.notify(Notice::Recovering(operation.as_str()));
         }
         Ok(())
@@ -296,13 +296,13 @@ impl Host {
 
     /// The unfinished operations that no process runs.
     pub(super) async fn interrupted(&self) -> Result<Vec<OperationId>, SessionError> {
-        let interrupted = self.control.instance().interrupted().await?;
+        let interrupted = self.control.instance.interrupted().await?;
         Ok(interrupted.into_iter().map(|operation| operation.record.id).collect())
     }
 
     /// The operations that it runs.
     pub(super) fn running(&self) -> Vec<OperationId> {
-        self.control.operations().running()
+        self.control.operations.running()
     }
 
     /// Whether it runs an operation, or work of deployed agents.
@@ -313,12 +313,12 @@ impl Host {
     /// Whether it runs an operation, or is about to start a restore.
     fn has_operations(&self) -> bool {
         // The order leaves no gap: a failed apply counts as attended until its restore is running.
-        self.control.instance().attends_apply() || !self.running().is_empty()
+        self.control.instance.attends_apply() || !self.running().is_empty()
     }
 
     /// Waits until it stores an event of an operation.
     pub(super) async fn next_event(&self) {
-        let mut events = self.control.operations().event_signal();
+        let mut events = self.control.operations.event_signal();
         events.mark_unchanged();
         // It fails only if the store is closed, and this host keeps that open.
         let _ = events.changed().await;
@@ -416,12 +416,12 @@ impl Host {
         let mut was_unreachable = false;
         loop {
             tokio::time::sleep(RECOVERY_INTERVAL).await;
-            if matches!(self.control.instance().probe_store().await, Ok(false)) {
+            if matches!(self.control.instance.probe_store().await, Ok(false)) {
                 return;
             }
             // Leases expire while the database is unreachable. Their owners get one round to renew them.
             if was_unreachable {
-                was_unreachable = !self.control.job_leases().reaches_store().await;
+                was_unreachable = !self.control.job_leases.reaches_store().await;
             } else if let Err(error) = self.recover().await {
                 was_unreachable = true;
                 tracing::warn!(
@@ -447,7 +447,7 @@ impl Host {
         let serving = async {
             match server {
                 Some(server) => server.stop().await,
-                None => self.control.instance().shutdown(GRACE).await,
+                None => self.control.instance.shutdown(GRACE).await,
             }
         };
         tokio::join!(serving, self.agents.stop(GRACE));
@@ -494,17 +494,17 @@ fn is_shared(settings: &Settings) -> bool {
 /// Applies the settings for logins, and creates the first administrator if the settings have one.
 async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -> Result<(), SessionError> {
     if let Some(secret) = &settings.jwt_secret {
-        control.users().sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
+        control.users.sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
     }
     if !settings.password_login {
-        control.users().turn_passwords_off();
+        control.users.turn_passwords_off();
     }
     // Only the agent creates the user. A command must not create anything that it was not asked for.
     if !resident {
         return Ok(());
     }
     let Some((username, password)) = &settings.first_admin else { return Ok(()) };
-    match control.users().bootstrap(username, password.clone()).await {
+    match control.users.bootstrap(username, password.clone()).await {
         Err(error) if error.code != ErrorCode::BootstrapAlreadyCompleted => Err(error.into()),
         _ => Ok(()),
     }
@@ -621,12 +621,12 @@ async fn register_admin_token(
     let home = Home { id: id.text.clone(), is_new: id.is_new, place, host: Some(host), path: Some(path) };
     let mut token = directory.admin_token()?;
     // `None` if the token is already registered.
-    let mut registration = control.tokens().register(&token, &home).await?;
+    let mut registration = control.tokens.register(&token, &home).await?;
     if registration == Some(Registration::Revoked) {
         token = directory.renew_admin_token()?;
         // A new directory takes over the record of an earlier one in the same place, whose token then stops working.
         // `is_new: false` prevents that: this directory's own record is gone, so any such record is another one's.
-        registration = control.tokens().register(&token, &Home { is_new: false, ..home }).await?;
+        registration = control.tokens.register(&token, &Home { is_new: false, ..home }).await?;
         context.notify(Notice::AdminTokenRenewed(&directory.admin_token_file()));
     }
     if let Some(Registration::Accepted { replaced, .. }) = &registration {
@@ -655,8 +655,8 @@ fn relying_party(settings: &Settings) -> Result<Option<Arc<RelyingParty>>, Sessi
 /// Decides whether the server may listen beyond loopback: only if it has a user or an identity provider, so that
 /// somebody could sign in from there.
 async fn exposure(control: &Control, settings: &Settings) -> Result<Exposure, SessionError> {
-    let has_sign_on = settings.public_url.is_some() && control.identity_providers().has_any().await?;
-    Ok(if has_sign_on || control.users().has_users().await? { Exposure::Network } else { Exposure::Loopback })
+    let has_sign_on = settings.public_url.is_some() && control.identity_providers.has_any().await?;
+    Ok(if has_sign_on || control.users.has_users().await? { Exposure::Network } else { Exposure::Loopback })
 }
 
 /// Enough for several targets at their highest concurrency. macOS refuses more than 10,240.

@@ -60,7 +60,7 @@ impl Resumer {
     /// Resumes the operations that are this command's to resume, and reports each other one once. With `wait`, it waits
     /// until they end.
     pub(super) async fn resume_all(&self, wait: bool) -> Result<(), SessionError> {
-        self.resume_each(self.control.instance().interrupted().await?, wait).await
+        self.resume_each(self.control.instance.interrupted().await?, wait).await
     }
 
     /// Waits for the restore of an apply that has ended, if it has one. If no process runs the restore, this one starts
@@ -70,16 +70,16 @@ impl Resumer {
         apply: &OperationId,
         involvement: Involvement,
     ) -> Result<(), SessionError> {
-        if self.control.instance().restore_report(apply).await?.is_none() {
+        if self.control.instance.restore_report(apply).await?.is_none() {
             return Ok(());
         }
         self.resume(apply, involvement).await?;
         let restore = restore_id(apply);
         self.resume(&restore, involvement).await?;
-        if let Some(handle) = self.control.instance().handle(&restore) {
+        if let Some(handle) = self.control.instance.handle(&restore) {
             self.await_end(&handle).await?;
         }
-        let report = self.control.instance().restore_report(apply).await?;
+        let report = self.control.instance.restore_report(apply).await?;
         if let Some(report) =
             report.filter(|report| !matches!(report.status, RestoreStatus::Pending | RestoreStatus::Running))
         {
@@ -127,7 +127,7 @@ impl Resumer {
     /// Like [`resume_all`](Self::resume_all), for a console, where a person can cancel an operation but has asked for no
     /// other to go on. The console may have other variables than the command that started it.
     pub(super) async fn resume_canceled(&self) -> Result<(), SessionError> {
-        let mut operations = self.control.instance().interrupted().await?;
+        let mut operations = self.control.instance.interrupted().await?;
         operations.retain(|operation| operation.is_inert || operation.is_canceled);
         self.resume_each(operations, false).await
     }
@@ -165,8 +165,8 @@ impl Resumer {
     async fn settle_one(&self, id: &OperationId, wait: bool) -> Result<bool, SessionError> {
         let handle = self.resume(id, Involvement::Canceled).await?;
         let apply = restored_apply(id).unwrap_or_else(|| id.clone());
-        let has_stopped = handle.is_some() || self.control.instance().restore_report(&apply).await?.is_some();
-        if wait || self.control.instance().owes_restore(&apply).await? {
+        let has_stopped = handle.is_some() || self.control.instance.restore_report(&apply).await?.is_some();
+        if wait || self.control.instance.owes_restore(&apply).await? {
             if let Some(handle) = &handle {
                 self.await_end(handle).await?;
             }
@@ -181,7 +181,7 @@ impl Resumer {
         id: &OperationId,
         involvement: Involvement,
     ) -> Result<Option<OperationHandle>, SessionError> {
-        let interrupted = self.control.instance().interrupted().await?;
+        let interrupted = self.control.instance.interrupted().await?;
         match interrupted.iter().find(|operation| operation.record.id == *id) {
             Some(operation) => self.take_over(operation, involvement).await,
             None => Ok(None),
@@ -191,9 +191,9 @@ impl Resumer {
     /// Watches an operation, and resumes it whenever its process dies. Returns only if it cannot end, with the reason.
     pub(super) async fn attend(&self, id: &OperationId, involvement: Involvement) -> SessionError {
         loop {
-            if self.control.operations().running().contains(id) {
+            if self.control.operations.running().contains(id) {
                 // This process runs it. The wait ends only if it is abandoned because the store is unreachable.
-                self.control.operations().given_up(id).await;
+                self.control.operations.given_up(id).await;
                 return SessionError::GivenUp { operation: id.to_string() };
             }
             match self.resume(id, involvement).await {
@@ -230,7 +230,7 @@ impl Resumer {
         if record.status.is_final() {
             let deletes = self.restore_deletes(&record.id, involvement).await?;
             self.context.notify(Notice::Restoring(record.id.as_str()));
-            let started = self.control.instance().restore(&record.id, deletes).await;
+            let started = self.control.instance.restore(&record.id, deletes).await;
             return started.map_err(|error| SessionError::PostponedRestore {
                 apply: record.id.to_string(),
                 reason: error
@@ -240,7 +240,7 @@ impl Resumer {
             });
         }
         let resumption = self.resumption(&record.id, involvement).await?;
-        let Some(handle) = self.control.instance().resume(&record.id, resumption).await? else {
+        let Some(handle) = self.control.instance.resume(&record.id, resumption).await? else {
             return Ok(None);
         };
         self.context.notify(match involvement {
@@ -279,7 +279,7 @@ impl Resumer {
                 RestoreDeletes::Withheld => Resumption::WithoutDeletes { confirmed_undos: BTreeSet::new() },
             });
         }
-        let rollback = self.control.instance().pending_rollback(id).await?;
+        let rollback = self.control.instance.pending_rollback(id).await?;
         if rollback.deletes.is_empty() {
             return Ok(Resumption::WithoutDeletes { confirmed_undos: rollback.steps });
         }
@@ -301,7 +301,7 @@ impl Resumer {
             return Ok(RestoreDeletes::Confirmed);
         }
         // The restore itself reports a record that cannot be read.
-        let Ok(PendingRollback { deletes, .. }) = self.control.instance().pending_restore(id).await else {
+        let Ok(PendingRollback { deletes, .. }) = self.control.instance.pending_restore(id).await else {
             return Ok(RestoreDeletes::Withheld);
         };
         if deletes.is_empty() {
@@ -311,7 +311,7 @@ impl Resumer {
         self.context.notify(Notice::PendingRestore { apply: apply.as_str(), deletes: &deletes });
         // An apply that was only interrupted may have been healthy, so asking for a restore does not confirm its deletes.
         let observer = &self.context.observer;
-        let has_failed = self.control.instance().has_failed_step(&apply).await?;
+        let has_failed = self.control.instance.has_failed_step(&apply).await?;
         let choice = if has_failed { observer.decide_restore() } else { observer.decide_rollback() };
         match choice {
             RollbackChoice::Delete => Ok(RestoreDeletes::Confirmed),
@@ -349,7 +349,7 @@ impl Resumer {
         match finished {
             Finished::Done { .. } => {}
             // Another process has taken the operation over.
-            Finished::Lost => self.control.operations().wait(handle.id()).await?,
+            Finished::Lost => self.control.operations.wait(handle.id()).await?,
             Finished::Left => return Err(SessionError::GivenUp { operation: handle.id().to_string() }),
         }
         Ok(finished)

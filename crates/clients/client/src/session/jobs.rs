@@ -58,7 +58,7 @@ impl<'c> Jobs<'c> {
             let renew = async {
                 let asked = Instant::now();
                 let wanted = self.wanted.lock().clone();
-                (asked, self.control.job_leases().claim(owner, wanted, LEASE_MILLIS).await)
+                (asked, self.control.job_leases.claim(owner, wanted, LEASE_MILLIS).await)
             };
             match self.expiring(ends, renew).await {
                 (asked, Ok(held)) => {
@@ -91,7 +91,7 @@ impl<'c> Jobs<'c> {
     pub(super) async fn release(&self) {
         if let Some(owner) = &self.owner {
             // If this fails, the leases end by themselves.
-            drop(timeout(RELEASE_TIMEOUT, self.control.job_leases().claim(owner, BTreeSet::new(), 0)).await);
+            drop(timeout(RELEASE_TIMEOUT, self.control.job_leases.claim(owner, BTreeSet::new(), 0)).await);
         }
     }
 }

@@ -71,7 +71,7 @@ pub(super) async fn announce(
     settings: &Settings,
     control: &Control,
 ) -> Result<(), SessionError> {
-    let paused = control.restored_work().paused().await?;
+    let paused = control.restored_work.paused().await?;
     // A failure is ignored: the marker only enables a line of the status.
     if paused.is_empty() {
         drop(std::fs::remove_file(marker(settings)));

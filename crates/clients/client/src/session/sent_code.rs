@@ -64,7 +64,7 @@ impl StoredCode {
             }
         }
         Ok(Self {
-            packages: Arc::downgrade(control.sent_code()),
+            packages: Arc::downgrade(&control.sent_code),
             installed: sandbox.modules.clone(),
             directory,
             obstacle: match &sandbox.sent_code {
@@ -73,7 +73,7 @@ impl StoredCode {
             },
             confines_strictly: sandbox.confines_sent_code(),
             grants,
-            default_project: control.projects().default_id().clone(),
+            default_project: control.projects.default_id().clone(),
         })
     }
 
@@ -81,7 +81,7 @@ impl StoredCode {
     /// unconfined, or destroy a call without its provisioners.
     pub(super) fn without_server(control: &Control, installed: InstalledModules) -> Self {
         Self {
-            packages: Arc::downgrade(control.sent_code()),
+            packages: Arc::downgrade(&control.sent_code),
             installed,
             directory: PathBuf::new(),
             obstacle: Some(
@@ -89,7 +89,7 @@ impl StoredCode {
             ),
             confines_strictly: false,
             grants: BTreeMap::new(),
-            default_project: control.projects().default_id().clone(),
+            default_project: control.projects.default_id().clone(),
         }
     }
 

@@ -160,7 +160,7 @@ impl Scene {
         let world = World::with(cloud, forma("db", 2)).await;
         let control = &world.control;
         let admin = &world.admin;
-        let first = control.formae().apply(admin, world.request(valued("web", "first"))).await.unwrap();
+        let first = control.formae.apply(admin, world.request(valued("web", "first"))).await.unwrap();
         let first_of_web = first.operation.unwrap();
         world.succeeds(&first_of_web).await;
         world.apply(valued("web", "declared")).await.unwrap();
@@ -169,17 +169,17 @@ impl Scene {
         app["Resources"][1]["Properties"]["uses"]["$label"] = "db1".into();
         world.apply(app).await.unwrap();
         let bot = control
-            .formations()
+            .formations
             .create(admin, creation("bot", "first", RequestOptions::default()))
             .await
             .unwrap();
         world.succeeds(&bot.operation).await;
 
         for stack in &case.guarded {
-            control.reviews().require(admin, None, stack, Requirement::default()).await.unwrap();
+            control.reviews.require(admin, None, stack, Requirement::default()).await.unwrap();
         }
         if case.has_stored_rule {
-            control.rules().store(admin, None, "stored", "public".to_owned()).await.unwrap();
+            control.rules.store(admin, None, "stored", "public".to_owned()).await.unwrap();
         }
         if case.has_drift {
             world.cloud().objects.get_mut(&NativeId::new("web1")).unwrap()["value"] = "by hand".into();
@@ -252,19 +252,19 @@ impl Scene {
         let control = &self.world.control;
         let admin = &self.world.admin;
         Ok(match self.proposal(case, true) {
-            Proposal::Apply(request) => control.formae().plan(admin, &request).await?.into(),
-            Proposal::Destroy(request) => control.formae().destroy(admin, &request).await?.planned.into(),
-            Proposal::Move(request) => control.state().move_resource(admin, &request).await?.planned.into(),
+            Proposal::Apply(request) => control.formae.plan(admin, &request).await?.into(),
+            Proposal::Destroy(request) => control.formae.destroy(admin, &request).await?.planned.into(),
+            Proposal::Move(request) => control.state.move_resource(admin, &request).await?.planned.into(),
             Proposal::Forget(request) => {
-                control.state().forget_resources(admin, &request).await?.planned.into()
+                control.state.forget_resources(admin, &request).await?.planned.into()
             }
-            Proposal::RollBack(request) => control.formae().roll_back(admin, &request).await?.planned.into(),
-            Proposal::Rotate(request) => control.formae().rotate(admin, &request).await?.planned.into(),
+            Proposal::RollBack(request) => control.formae.roll_back(admin, &request).await?.planned.into(),
+            Proposal::Rotate(request) => control.formae.rotate(admin, &request).await?.planned.into(),
             Proposal::Deploy { plan, .. } => {
-                Previewed::from_formation(control.formations().plan_strictly(admin, plan).await?)
+                Previewed::from_formation(control.formations.plan_strictly(admin, plan).await?)
             }
             Proposal::DeleteFormation { id, options } => {
-                Previewed::from_formation(control.formations().plan_deletion(admin, &id, &options).await?)
+                Previewed::from_formation(control.formations.plan_deletion(admin, &id, &options).await?)
             }
             Proposal::Lift { .. } => unreachable!("no case lifts a requirement"),
         })
@@ -277,7 +277,7 @@ impl Scene {
             environment: None,
             source: String::new(),
         };
-        self.world.control.reviews().submit(&self.world.admin, submission, rendered).await
+        self.world.control.reviews.submit(&self.world.admin, submission, rendered).await
     }
 
     /// The plan that was started. The answer to a formation's deploy has none.
@@ -285,16 +285,16 @@ impl Scene {
         let control = &self.world.control;
         let admin = &self.world.admin;
         let applied = match self.proposal(case, false) {
-            Proposal::Apply(request) => control.formae().apply(admin, request).await?,
-            Proposal::Destroy(request) => control.formae().destroy(admin, &request).await?,
-            Proposal::Move(request) => control.state().move_resource(admin, &request).await?,
-            Proposal::Forget(request) => control.state().forget_resources(admin, &request).await?,
-            Proposal::RollBack(request) => control.formae().roll_back(admin, &request).await?,
-            Proposal::Rotate(request) => control.formae().rotate(admin, &request).await?,
+            Proposal::Apply(request) => control.formae.apply(admin, request).await?,
+            Proposal::Destroy(request) => control.formae.destroy(admin, &request).await?,
+            Proposal::Move(request) => control.state.move_resource(admin, &request).await?,
+            Proposal::Forget(request) => control.state.forget_resources(admin, &request).await?,
+            Proposal::RollBack(request) => control.formae.roll_back(admin, &request).await?,
+            Proposal::Rotate(request) => control.formae.rotate(admin, &request).await?,
             Proposal::Deploy { plan, name: Some(name) } => {
                 let request =
                     CreateFormation { template: plan.template.unwrap(), ..creation(&name, "", plan.options) };
-                return control.formations().create(admin, request).await.map(|_| None);
+                return control.formations.create(admin, request).await.map(|_| None);
             }
             Proposal::Deploy { plan, name: None } => {
                 let request = UpdateFormation {
@@ -303,10 +303,10 @@ impl Scene {
                     options: plan.options,
                     ..UpdateFormation::default()
                 };
-                return control.formations().update(admin, &self.bot, request).await.map(|_| None);
+                return control.formations.update(admin, &self.bot, request).await.map(|_| None);
             }
             Proposal::DeleteFormation { id, options } => {
-                return control.formations().delete(admin, &id, &options).await.map(|_| None);
+                return control.formations.delete(admin, &id, &options).await.map(|_| None);
             }
             Proposal::Lift { .. } => unreachable!("no case lifts a requirement"),
         };
@@ -315,7 +315,7 @@ impl Scene {
 
     async fn approve_and_apply(&self, review: &Review) {
         let approver = self.world.approver().await;
-        let reviews = self.world.control.reviews();
+        let reviews = &self.world.control.reviews;
         reviews.approve(&approver, &review.id, None, None).await.unwrap();
         let applied = reviews.apply(&approver, &review.id, &RequestOptions::default()).await.unwrap();
         self.world.succeeds(&applied.operation.unwrap()).await;
@@ -472,6 +472,6 @@ async fn a_review_that_could_never_be_applied_is_refused_at_its_submission() {
     let plan = planning(None, "other", RequestOptions::default());
     let proposal = Proposal::Deploy { plan, name: Some("bot".to_owned()) };
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-    let refused = scene.world.control.reviews().submit(&scene.world.admin, submission, rendered).await;
+    let refused = scene.world.control.reviews.submit(&scene.world.admin, submission, rendered).await;
     assert_eq!(refused.unwrap_err().code, ErrorCode::NameConflict);
 }

@@ -161,8 +161,8 @@ impl Case {
         let (control, _, project) = open_over("things", store, clock, outside).await;
         // A restore looks its caller up again.
         let token = Secret::new("sk_admin".to_owned());
-        control.tokens().admin_token(&token, "here").await.unwrap();
-        let admin = control.authentication().authenticate(&token).await.unwrap();
+        control.tokens.admin_token(&token, "here").await.unwrap();
+        let admin = control.authentication.authenticate(&token).await.unwrap();
         let admin = Principal { default_project: Some(project.clone()), ..admin };
         let world = World { control, admin, project, provider };
         let mut case = Self { check, command, world, first: "".into() };
@@ -196,7 +196,7 @@ impl Case {
 
     /// Applies a forma that changes something, and waits for its success.
     async fn finish(&self, request: ApplyForma) -> Result<OperationId, ControlError> {
-        let applied = self.world.control.formae().apply(&self.world.admin, request).await?;
+        let applied = self.world.control.formae.apply(&self.world.admin, request).await?;
         let operation = applied.operation.unwrap();
         self.world.succeeds(&operation).await;
         Ok(operation)
@@ -248,7 +248,7 @@ impl Case {
         );
         let mut request = self.request(declared);
         request.options.restores = true;
-        let operation = control.formae().apply(admin, request).await.unwrap().operation.unwrap();
+        let operation = control.formae.apply(admin, request).await.unwrap().operation.unwrap();
         provider.saw(Operation::Create, "slow").await;
         operation
     }
@@ -256,7 +256,7 @@ impl Case {
     /// Runs the command to its end. A restore returns its report.
     async fn run_command(&self, failed: Option<OperationId>) -> Result<String, ControlError> {
         let World { control, admin, .. } = &self.world;
-        let formae = control.formae();
+        let formae = &control.formae;
         let operation = match self.command {
             // A patch takes the `value` of `user` from its row.
             Command::Apply if self.check == Check::SourceRowsCurrent => {
@@ -277,9 +277,9 @@ impl Case {
             Command::Rotate => {
                 formae.rotate(admin, &Rotate { options: self.options(), ..rotation() }).await?.operation
             }
-            Command::Reconcile => control.stack_policies().reconcile(admin, None, "a").await?,
+            Command::Reconcile => control.stack_policies.reconcile(admin, None, "a").await?,
             Command::Restore => loop {
-                match control.instance().restore_report(failed.as_ref().unwrap()).await? {
+                match control.instance.restore_report(failed.as_ref().unwrap()).await? {
                     Some(report)
                         if !matches!(report.status, RestoreStatus::Pending | RestoreStatus::Running) =>
                     {
@@ -290,8 +290,8 @@ impl Case {
             },
         };
         let operation = operation.expect("it changes `key`");
-        control.operations().wait(&operation).await?;
-        let record = control.operations().record(admin, &operation).await?;
+        control.operations.wait(&operation).await?;
+        let record = control.operations.record(admin, &operation).await?;
         Ok(format!("{:?} {:?}", record.status, record.failure))
     }
 
@@ -304,7 +304,7 @@ impl Case {
             |declared| ApplyForma { options: in_environment("prod"), ..self.world.request(declared) };
         match self.check {
             Check::Rule => {
-                control.rules().store(admin, None, "keys", "the key".to_owned()).await.unwrap();
+                control.rules.store(admin, None, "keys", "the key".to_owned()).await.unwrap();
             }
             Check::PluginValidates => self.world.cloud().problem = Some("it is not valid"),
             Check::Drift => self.edit_key("note"),
@@ -362,7 +362,7 @@ impl Case {
                 let what = DestroySelector::Stack("a".to_owned());
                 let request =
                     DestroyForma { project_id: None, what, simulate: true, options: self.options() };
-                let destroyed = self.world.control.formae().destroy(&self.world.admin, &request).await;
+                let destroyed = self.world.control.formae.destroy(&self.world.admin, &request).await;
                 destroyed.is_err_and(|error| format!("{error:?}").contains("ProtectedResource"))
             }
         }

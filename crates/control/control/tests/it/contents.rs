@@ -53,7 +53,7 @@ async fn destroy(world: &World, query: &str) -> Result<Vec<String>, ControlError
         simulate: false,
         options: RequestOptions::default(),
     };
-    let destroyed = world.control.formae().destroy(&world.admin, &request).await?;
+    let destroyed = world.control.formae.destroy(&world.admin, &request).await?;
     world.succeeds(&destroyed.operation.unwrap()).await;
     Ok(destroyed.planned.warnings.into_iter().map(|warning| warning.message).collect())
 }
@@ -89,7 +89,7 @@ async fn a_ttl_does_not_take_a_resource_of_another_stack() {
     let world = world(expiring).await;
     world.apply(stack("app", &["item"])).await.unwrap();
     tokio::time::advance(2 * crate::MINUTE).await;
-    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0);
     let error = expired.outcome.unwrap_err();
     assert!(only_error(&error).1.ends_with("of the stack `app`, which is still declared"), "{error:?}");
     assert_eq!(world.provider.names(), ["box", "item"]);
@@ -156,12 +156,11 @@ async fn contents_are_read_with_the_credentials_that_the_plan_declares() {
 #[tokio::test(start_paused = true)]
 async fn a_refused_preview_lists_its_other_obstacles() {
     let world = world(stack("app", &["box", "item", "other"])).await;
-    world.control.rules().store(&world.admin, None, "private", "public".to_owned()).await.unwrap();
+    world.control.rules.store(&world.admin, None, "private", "public".to_owned()).await.unwrap();
     world.put("other", "by hand");
     let edited = stack("app", &["item", "other", "public"]);
 
-    let refused =
-        world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
+    let refused = world.control.formae.plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
     assert_eq!(only_error(&refused).0, "declared-contents");
     let [drift, rule] = &refused.other_refusals[..] else { panic!("two more: {refused:?}") };
     assert_eq!(drift.code, ErrorCode::Drifted.as_str());
@@ -176,7 +175,7 @@ async fn a_refused_preview_lists_its_other_obstacles() {
 async fn a_finding_has_the_id_of_its_resource() {
     let declared = stack("app", &["box", "item"]);
     let world = world(declared.clone()).await;
-    let plan = world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap().plan;
+    let plan = world.control.formae.plan(&world.admin, &world.request(declared)).await.unwrap().plan;
     let row = plan.steps.iter().find(|step| step.label.as_str() == "box").unwrap().row.existing().unwrap();
     let refused = world.apply(stack("app", &["item"])).await.unwrap_err();
     assert_eq!(refused.diagnostics[0].subject.as_deref(), Some(&Subject::Row(row.clone())));

@@ -52,20 +52,20 @@ impl Bench {
     }
 
     async fn authenticate(&self, bearer: &Secret<String>) -> Result<Principal, ControlError> {
-        self.world.control.authentication().authenticate(bearer).await
+        self.world.control.authentication.authenticate(bearer).await
     }
 
     /// The principal of a service account's token, with that token.
     async fn service_account(&self, role: Role) -> (Principal, Secret<String>) {
         let World { control, admin, .. } = &self.world;
-        let account = control.users().create_service_account(admin, "robot".to_owned(), role).await.unwrap();
+        let account = control.users.create_service_account(admin, "robot".to_owned(), role).await.unwrap();
         let new = NewToken {
             name: "ci".to_owned(),
             project_id: None,
             expires_in: None,
             service_account: Some(account.id),
         };
-        let (_, token) = control.tokens().create(admin, new).await.unwrap();
+        let (_, token) = control.tokens.create(admin, new).await.unwrap();
         (self.authenticate(&token).await.unwrap(), token)
     }
 }
@@ -106,8 +106,8 @@ async fn damaged_approval_requirements_or_rules_refuse_an_apply() {
         let world @ World { control, admin, .. } = &bench.world;
         world.apply(site("prod")).await.unwrap();
         world.apply(site("other")).await.unwrap();
-        control.reviews().require(admin, None, "other", Requirement::default()).await.unwrap();
-        control.rules().store(admin, None, "rule", "never".to_owned()).await.unwrap();
+        control.reviews.require(admin, None, "other", Requirement::default()).await.unwrap();
+        control.rules.store(admin, None, "rule", "never".to_owned()).await.unwrap();
         let id = bench.damage(type_name, pointer).await;
         assert_names(world.apply(changed(site("prod"))).await, &id);
         assert_eq!(world.cloud().objects["prod0"]["value"], "declared");
@@ -154,7 +154,7 @@ async fn a_damaged_scope_refuses_an_apply_until_a_takeover_replaces_it() {
     let options = RequestOptions { take_over: true, ..RequestOptions::default() };
     let request = ApplyForma { options, ..world.request(changed(forma("a", 1))) };
     world
-        .succeeds(&world.control.formae().apply(&world.admin, request).await.unwrap().operation.unwrap())
+        .succeeds(&world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap())
         .await;
     assert_eq!(bench.all("target_scope").await[0].doc, json!({ "scope": "one" }));
 }
@@ -169,11 +169,11 @@ async fn a_damaged_token_or_user_authenticates_nobody_and_can_be_deleted() {
         let id = bench.damage(type_name, pointer).await;
         assert_names(bench.authenticate(&token).await, &id);
         if type_name == "token" {
-            assert_names(control.tokens().list(admin, 10, 0).await, &id);
-            control.tokens().delete(admin, &id).await.unwrap();
+            assert_names(control.tokens.list(admin, 10, 0).await, &id);
+            control.tokens.delete(admin, &id).await.unwrap();
         } else {
-            assert_names(control.users().list(admin, 10, 0).await, &id);
-            control.users().delete(admin, &id).await.unwrap();
+            assert_names(control.users.list(admin, 10, 0).await, &id);
+            control.users.delete(admin, &id).await.unwrap();
         }
         assert_eq!(bench.authenticate(&token).await.unwrap_err().code, ErrorCode::Unauthorized);
     }
@@ -193,9 +193,9 @@ async fn a_key_does_not_lose_its_limits_to_damage() {
         let World { control, admin, project, .. } = &bench.world;
         let (owner, _) = bench.service_account(Role::Admin).await;
         let policy = json!({ "document": { "statement": [{ "effect": "Deny", "action": ["stacks:*"] }] } });
-        let policy = control.resources().create(admin, &"policy".into(), policy).await.unwrap().shown;
+        let policy = control.resources.create(admin, &"policy".into(), policy).await.unwrap().shown;
         let key = json!({ "name": "k", "project_id": project, "policy_ids": [policy["id"]] });
-        let key = control.resources().create(&owner, &"api_key".into(), key).await.unwrap().shown;
+        let key = control.resources.create(&owner, &"api_key".into(), key).await.unwrap().shown;
         let key = Secret::new(key["key"].as_str().unwrap().to_owned());
         bench.authenticate(&key).await.unwrap();
         let id = bench.damage(type_name, pointer).await;
@@ -213,7 +213,7 @@ async fn a_damaged_sign_on_rule_or_provider_is_not_hidden_and_can_be_deleted() {
         id_claim: None,
         client: ProviderChange { client_id: Some("client".to_owned()), ..ProviderChange::default() },
     };
-    control.identity_providers().create(admin, provider).await.unwrap();
+    control.identity_providers.create(admin, provider).await.unwrap();
     let settings = RuleChange {
         name: Some("ops".to_owned()),
         conditions: Some(Conditions(
@@ -222,16 +222,16 @@ async fn a_damaged_sign_on_rule_or_provider_is_not_hidden_and_can_be_deleted() {
         role: Some(Role::Admin),
         ..RuleChange::default()
     };
-    control.sign_on_rules().create(admin, NewRule { provider: "people".to_owned(), settings }).await.unwrap();
+    control.sign_on_rules.create(admin, NewRule { provider: "people".to_owned(), settings }).await.unwrap();
 
     let rule = bench.damage("sign_on_rule", "/role").await;
-    assert_names(control.sign_on_rules().list(admin, 10, 0).await, &rule);
-    control.sign_on_rules().delete(admin, "ops").await.unwrap();
+    assert_names(control.sign_on_rules.list(admin, 10, 0).await, &rule);
+    control.sign_on_rules.delete(admin, "ops").await.unwrap();
     assert_eq!(bench.all("sign_on_rule").await, []);
 
     let provider = bench.damage("identity_provider", "/audience").await;
-    assert_names(control.sign_in().provider_names().await, &provider);
-    control.identity_providers().delete(admin, &provider).await.unwrap();
+    assert_names(control.sign_in.provider_names().await, &provider);
+    control.identity_providers.delete(admin, &provider).await.unwrap();
     assert_eq!(bench.all("identity_provider").await, []);
 }
 
@@ -247,19 +247,19 @@ async fn a_sync_or_a_scan_replaces_its_damaged_records() {
 
     let health = bench.damage("forma_target_health", "/last_at").await;
     let query = InventoryQuery { project_id: None, query: None };
-    assert_names(control.inventory().targets(admin, &query).await, &health);
+    assert_names(control.inventory.targets(admin, &query).await, &health);
     bench.damage("known_drift", "/findings").await;
     world
         .cloud()
         .objects
         .insert("a0".into(), json!({ "name": "a0", "value": "declared", "uses": "nothing" }));
     world.sync().await;
-    control.inventory().targets(admin, &query).await.unwrap();
+    control.inventory.targets(admin, &query).await.unwrap();
     assert_eq!(bench.all("known_drift").await[0].doc, json!({ "findings": {} }));
 
     let found = bench.damage("forma_found", "/label").await;
     let query = InventoryQuery { project_id: None, query: Some("managed:false".to_owned()) };
-    assert_names(control.inventory().resources(admin, &query).await, &found);
+    assert_names(control.inventory.resources(admin, &query).await, &found);
     world.discover().await;
     assert_eq!(world.listed("managed:false").await, ["unmanaged=stranger"]);
 }
@@ -269,15 +269,15 @@ async fn policies_go_on_beside_a_damaged_stack() {
     let bench = Bench::new().await;
     let World { control, admin, .. } = &bench.world;
     bench.world.apply(site("damaged")).await.unwrap();
-    let project = control.projects().create(admin, "other").await.unwrap().id;
+    let project = control.projects.create(admin, "other").await.unwrap().id;
     let expiring = with(site("expiring"), "/Stacks/0/Policies", json!([ttl(1, "abort")]));
     let expiring = formwork_forma_model::wire::from_json(expiring, &project).unwrap();
     let request = ApplyForma { project_id: Some(project), ..World::reconciling(expiring) };
-    bench.world.succeeds(&control.formae().apply(admin, request).await.unwrap().operation.unwrap()).await;
+    bench.world.succeeds(&control.formae.apply(admin, request).await.unwrap().operation.unwrap()).await;
     bench.damage("forma_stack", "/policies").await;
 
     sleep(MINUTE).await;
-    let actions = control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap();
+    let actions = control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap();
     let [action] = actions.try_into().unwrap();
     assert_eq!(action.stack, "expiring");
     bench.world.succeeds(&action.outcome.unwrap()).await;
@@ -294,13 +294,13 @@ async fn rewrites_keep_the_members_of_a_newer_release() {
     world.apply(declared(1_000)).await.unwrap();
     world.apply(site("other")).await.unwrap();
     control
-        .reviews()
+        .reviews
         .require(admin, None, "other", Requirement { allow_self: true, ..Requirement::default() })
         .await
         .unwrap();
     let (robot, _) = bench.service_account(Role::User).await;
     let policy = json!({ "document": { "statement": [allow("stacks:*", "stack:*")] } });
-    let policy = control.resources().create(admin, &"policy".into(), policy).await.unwrap().shown;
+    let policy = control.resources.create(admin, &"policy".into(), policy).await.unwrap().shown;
     let later = [
         ("forma_stack", "/later"),
         ("forma_policy", "/later"),
@@ -313,12 +313,12 @@ async fn rewrites_keep_the_members_of_a_newer_release() {
 
     world.apply(with(declared(2_000), "/Stacks/0/Policies", json!([]))).await.unwrap();
     control
-        .reviews()
+        .reviews
         .require(admin, None, "other", Requirement { allow_self: false, ..Requirement::default() })
         .await
         .unwrap();
     let policy_ids = vec![policy["id"].as_str().unwrap().to_owned()];
-    control.users().attach_policies(admin, robot.owner.as_str(), policy_ids).await.unwrap();
+    control.users.attach_policies(admin, robot.owner.as_str(), policy_ids).await.unwrap();
 
     for (type_name, pointer) in later {
         let object = bench.all(type_name).await.remove(0);

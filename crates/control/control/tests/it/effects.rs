@@ -84,8 +84,7 @@ impl World {
     }
 
     pub(crate) async fn apply_for(&self, principal: &Principal, forma: Json) -> Result<(), ControlError> {
-        if let Some(operation) = self.control.formae().apply(principal, self.request(forma)).await?.operation
-        {
+        if let Some(operation) = self.control.formae.apply(principal, self.request(forma)).await?.operation {
             self.succeeds(&operation).await;
         }
         Ok(())
@@ -93,7 +92,7 @@ impl World {
 
     /// The audit entries of a caller, oldest first.
     async fn audited(&self, actor: &str) -> Vec<(String, String, bool)> {
-        let log = self.control.audit_log().entries(&self.admin, None, 100, 0).await.unwrap().items;
+        let log = self.control.audit_log.entries(&self.admin, None, 100, 0).await.unwrap().items;
         log.into_iter()
             .rev()
             .filter(|entry| entry.actor == actor)
@@ -148,7 +147,7 @@ async fn a_plan_does_not_tell_a_right_guess_from_a_wrong_one() {
         for token in ["hush-hush", "a guess"] {
             let target = with(site("prod")["Targets"][0].clone(), "/Config/Token", token.into());
             let request = world.request(json!({ "Targets": [target] }));
-            assert_eq!(missing(world.control.formae().plan(&caller, &request).await), [lack]);
+            assert_eq!(missing(world.control.formae.plan(&caller, &request).await), [lack]);
         }
     }
 }
@@ -164,7 +163,7 @@ async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let destroyed = world.control.formae().destroy(&world.developer(&[]), &destroy).await.unwrap();
+    let destroyed = world.control.formae.destroy(&world.developer(&[]), &destroy).await.unwrap();
     world.succeeds(&destroyed.operation.unwrap()).await;
 
     let reader =
@@ -175,7 +174,7 @@ async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
 
     let keeper = world.developer(&[allow("stack-policies:*", "stack-policy:life")]);
     let request = world.request(with(site("c-dev"), "/Policies", json!([ttl(86_400, "abort")])));
-    let settings = world.control.formae().plan(&keeper, &request).await.unwrap().settings;
+    let settings = world.control.formae.plan(&keeper, &request).await.unwrap().settings;
     let effects: Vec<_> = settings.into_iter().filter_map(|setting| setting.effect).collect();
     assert_eq!(effects, ["destroys each stack that uses it 1 day after its creation; used by prod"]);
 }
@@ -199,7 +198,7 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
         allow("stack-secrets:*", "stack:prod"),
     ];
     world.apply_for(&world.caller("reader", &granted), forma).await.unwrap();
-    let state = world.control.state();
+    let state = &world.control.state;
 
     let listed = state.outputs(&lister, None).await.unwrap();
     let own = listed.iter().find(|outputs| outputs.stack == "a-dev").unwrap();
@@ -244,7 +243,7 @@ async fn a_policy_that_allows_everything_but_one_stack_does_not_open_its_target(
     let most = world.caller("most", &[allow("*", "*:*"), deny]);
     assert_eq!(missing(world.apply_for(&most, at_prod()).await), ["targets:UseTarget target:prod"]);
     world.apply_for(&most, site("a-dev")).await.unwrap();
-    let listed = world.control.inventory().targets(&most, &InventoryQuery::default()).await.unwrap();
+    let listed = world.control.inventory.targets(&most, &InventoryQuery::default()).await.unwrap();
     assert_eq!(listed.into_iter().map(|target| target.label).collect::<Vec<_>>(), ["a-dev"]);
 }
 
@@ -257,12 +256,12 @@ async fn a_plan_only_caller_imports_only_at_a_stored_target() {
         let named = with(forma, "/Resources/0/Properties/name", "stray".into());
         world.request(with(named, "/Resources/0/ImportId", "stray".into()))
     };
-    let refused = world.control.formae().plan(&planner, &importing(site("a-dev"))).await;
+    let refused = world.control.formae.plan(&planner, &importing(site("a-dev"))).await;
     assert_eq!(
         (missing(refused), world.cloud().calls),
         (vec!["stacks:ApplyStack stack:a-dev".to_owned()], 0)
     );
-    world.control.formae().plan(&planner, &importing(at_prod())).await.unwrap();
+    world.control.formae.plan(&planner, &importing(at_prod())).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -277,10 +276,10 @@ async fn a_plan_file_is_authorised_for_whoever_applies_it() {
             "stack-policies:ChangeStackPolicy stack-policy:life",
         ),
     ] {
-        let (_, text) = world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.sealed();
+        let (_, text) = world.control.formae.seal_plan(&world.admin, &world.request(forma)).await.sealed();
         let file =
             ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-        assert_eq!(missing(world.control.formae().apply_plan_file(&dev, file).await), [lack]);
+        assert_eq!(missing(world.control.formae.apply_plan_file(&dev, file).await), [lack]);
     }
 }
 
@@ -295,10 +294,10 @@ async fn neither_a_cascade_nor_a_ttl_reaches_a_stack_that_is_closed_to_its_autho
 
     let relabelled = with(expiring(60), "/Resources/0/Label", "other".into());
     let request = world.request(with(relabelled, "/Resources/0/Properties/name", "other".into()));
-    assert_eq!(missing(world.control.formae().plan(&dev, &request).await), ["stacks:PlanStack stack:live"]);
+    assert_eq!(missing(world.control.formae.plan(&dev, &request).await), ["stacks:PlanStack stack:live"]);
 
     tokio::time::sleep(Duration::from_secs(61)).await;
-    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(missing(expired.outcome), ["stacks:DestroyStack stack:live"]);
     assert_eq!(world.cloud().objects.len(), 3);
 }
@@ -319,7 +318,7 @@ async fn an_import_never_connects_to_a_target_that_the_operator_does_not_allow()
     let own = with(own, "/Resources/0/Properties/name", "stray".into());
     let request = world.request(with(own, "/Resources/0/ImportId", "stray".into()));
     let dev = world.developer(&[allow("targets:UseTarget", "target:prod")]);
-    let error = world.control.formae().plan(&dev, &request).await.expect_err("it is refused");
+    let error = world.control.formae.plan(&dev, &request).await.expect_err("it is refused");
     assert!(error.message.contains("FORMWORK_ALLOWED_PROVIDERS"), "{error}");
 }
 

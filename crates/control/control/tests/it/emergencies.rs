@@ -20,7 +20,7 @@ async fn guarded() -> (World, Arc<MemStore>) {
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let world = World::over(store.clone(), clock, Cloud::default()).await;
     world.apply(site("prod")).await.unwrap();
-    world.control.reviews().require(&world.admin, None, "prod", Requirement::default()).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "prod", Requirement::default()).await.unwrap();
     (world, store)
 }
 
@@ -44,7 +44,7 @@ fn urgent(world: &World, forma: Json) -> ApplyForma {
 
 /// Whether each audited use was allowed.
 async fn audited(world: &World) -> Vec<bool> {
-    let log = world.control.audit_log().entries(&world.admin, None, 100, 0).await.unwrap().items;
+    let log = world.control.audit_log.entries(&world.admin, None, 100, 0).await.unwrap().items;
     let uses: Vec<_> = log.into_iter().filter(|entry| entry.action == ACTION).collect();
     assert!(
         uses.iter().all(|entry| entry.subject == "prod" && entry.detail["emergency"] == REASON),
@@ -72,7 +72,7 @@ async fn only_a_person_whom_a_statement_names_skips_an_approval() {
             assistant.via.report = Some(Arc::new(report));
         }),
     ];
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     for caller in &refused {
         let preview = formae.plan(caller, &urgent(&world, hotfix("fixed"))).await.unwrap();
         let error = formae.apply(caller, urgent(&world, hotfix("fixed"))).await.unwrap_err();
@@ -93,14 +93,14 @@ async fn an_emergency_is_audited_announced_and_marked_only_if_it_skips_an_approv
     let (world, store) = guarded().await;
     let control = &world.control;
     let webhook = json!({ "name": "w", "url": "https://example.org", "events": ["stacks.emergency"] });
-    control.resources().create(&world.directory_admin().await, &"webhook".into(), webhook).await.unwrap();
+    control.resources.create(&world.directory_admin().await, &"webhook".into(), webhook).await.unwrap();
     let ada = responder(&world, "*");
-    assert!(control.formae().plan(&ada, &urgent(&world, hotfix("fixed"))).await.unwrap().refusals.is_empty());
+    assert!(control.formae.plan(&ada, &urgent(&world, hotfix("fixed"))).await.unwrap().refusals.is_empty());
     for (forma, expected) in [(hotfix("fixed"), Some(REASON)), (site("dev"), None)] {
-        let operation = control.formae().apply(&ada, urgent(&world, forma)).await.unwrap().operation.unwrap();
+        let operation = control.formae.apply(&ada, urgent(&world, forma)).await.unwrap().operation.unwrap();
         world.succeeds(&operation).await;
-        let record = control.operations().record(&ada, &operation).await.unwrap();
-        assert_eq!(control.history().emergency(&record).await.unwrap().as_deref(), expected);
+        let record = control.operations.record(&ada, &operation).await.unwrap();
+        assert_eq!(control.history.emergency(&record).await.unwrap().as_deref(), expected);
     }
     assert_eq!(audited(&world).await, [true]);
     let deliveries = store.reader().objects(&ListQuery::of_type("webhook_delivery")).await.unwrap().items;
@@ -112,9 +112,9 @@ async fn an_emergency_is_audited_announced_and_marked_only_if_it_skips_an_approv
 #[tokio::test(start_paused = true)]
 async fn an_emergency_lifts_no_rule_and_no_requirement() {
     let (world, _) = guarded().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let ada = responder(&world, "*");
-    world.control.rules().store(&world.admin, None, "stored", "public".to_owned()).await.unwrap();
+    world.control.rules.store(&world.admin, None, "stored", "public".to_owned()).await.unwrap();
     let error = formae.apply(&ada, urgent(&world, hotfix("public"))).await.unwrap_err();
     assert_eq!(error.code, ErrorCode::ValidationFailed, "{error}");
     assert!(audited(&world).await.is_empty());
@@ -137,11 +137,11 @@ async fn a_review_says_that_it_undoes_an_emergency() {
     let notes = async |value: &str| {
         let proposal = Proposal::Apply(world.request(hotfix(value)));
         let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-        world.control.reviews().submit(&world.admin, submission, |_| Json::Null).await.unwrap().notes
+        world.control.reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().notes
     };
     assert!(notes("planned").await.is_empty());
     let request = urgent(&world, hotfix("fixed"));
-    let fixed = world.control.formae().apply(&responder(&world, "prod"), request).await.unwrap();
+    let fixed = world.control.formae.apply(&responder(&world, "prod"), request).await.unwrap();
     world.succeeds(&fixed.operation.unwrap()).await;
     assert!(notes("declared").await[0].contains("an emergency's change"));
 }

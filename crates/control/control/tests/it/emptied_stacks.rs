@@ -9,7 +9,7 @@ async fn apply_from(world: &World, file: &str, forma: Json) -> Result<PlannedFor
     let source = RequestSource::new(Some("shop".to_owned()), Some(file.to_owned())).unwrap();
     let options = RequestOptions { source, ..RequestOptions::default() };
     let applied =
-        world.control.formae().apply(&world.admin, ApplyForma { options, ..world.request(forma) }).await?;
+        world.control.formae.apply(&world.admin, ApplyForma { options, ..world.request(forma) }).await?;
     if let Some(operation) = &applied.operation {
         world.succeeds(operation).await;
     }
@@ -59,7 +59,7 @@ async fn a_renamed_file_is_recorded_by_an_apply_that_changes_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_stack_that_requires_approval_keeps_its_file_through_an_apply_that_changes_nothing() {
     let world = with_one_resource().await;
-    world.control.reviews().require(&world.admin, None, "a", Requirement::default()).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "a", Requirement::default()).await.unwrap();
     apply_from(&world, "shop.pkl", forma("a", 1)).await.unwrap();
     assert!(apply_from(&world, "main.pkl", forma("a", 1)).await.unwrap().warnings.is_empty());
     assert!(!apply_from(&world, "shop.pkl", forma("a", 0)).await.unwrap().changes_anything());

@@ -130,7 +130,7 @@ fn removed(world: &World) -> Json {
 
 async fn patch(world: &World, properties: Json) -> Result<(), ControlError> {
     let request = ApplyForma { mode: Mode::Patch, ..world.request(forma(properties)) };
-    if let Some(operation) = world.control.formae().apply(&world.admin, request).await?.operation {
+    if let Some(operation) = world.control.formae.apply(&world.admin, request).await?.operation {
         world.succeeds(&operation).await;
     }
     Ok(())
@@ -289,7 +289,7 @@ async fn a_policy_removes_a_value_that_has_appeared() {
     world.apply(declared).await.unwrap();
     set(&world, "readers", json!(["everyone"]));
     tokio::time::sleep(Duration::from_secs(60)).await;
-    world.control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap();
+    world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert_eq!(live(&world), json!({ "name": "box" }));
 }

@@ -36,7 +36,7 @@ impl Estate {
             world.apply(with(forma, "/Resources/0/Target", "shared".into())).await.unwrap();
         }
         for label in labels.iter().step_by(3) {
-            world.control.reviews().require(&world.admin, None, label, Requirement::default()).await.unwrap();
+            world.control.reviews.require(&world.admin, None, label, Requirement::default()).await.unwrap();
         }
         Self { world, store }
     }
@@ -49,7 +49,7 @@ impl Estate {
     }
 
     async fn apply_as(&self, caller: &Principal, forma: Json) {
-        let applied = self.world.control.formae().apply(caller, self.world.request(forma)).await.unwrap();
+        let applied = self.world.control.formae.apply(caller, self.world.request(forma)).await.unwrap();
         self.world.succeeds(&applied.operation.unwrap()).await;
     }
 
@@ -68,9 +68,9 @@ impl Estate {
         let replaced = with(renamed, "/Resources/0/Label", "other".into());
         let all = StackFilter::default();
 
-        let plan = async { control.formae().plan(developer, &request).await.unwrap() };
-        let list = async { control.state().entries_in(developer, None, Some("own"), None).await.unwrap() };
-        let page = async { control.overview().stack_page(developer, &all, 2, 0).await.unwrap() };
+        let plan = async { control.formae.plan(developer, &request).await.unwrap() };
+        let list = async { control.state.entries_in(developer, None, Some("own"), None).await.unwrap() };
+        let page = async { control.overview.stack_page(developer, &all, 2, 0).await.unwrap() };
         let cadence = Cadence { others: Some(3_600_000), by_type: Vec::new() };
         let mut syncs = SyncTimers::default();
         let mut costs = vec![
@@ -80,13 +80,13 @@ impl Estate {
             ("state", self.cost(list).await),
             ("page", self.cost(page).await),
         ];
-        control.sync().synchronize_due(&mut syncs, &cadence).await.unwrap();
+        control.sync.synchronize_due(&mut syncs, &cadence).await.unwrap();
         sleep(MINUTE / 2).await;
         let idle = async {
-            control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap();
+            control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap();
             let mut rotations = RotationTimers::default();
-            control.rotation_schedules().rotate_due(&mut rotations, |_| Json::Null).await.unwrap();
-            control.sync().synchronize_due(&mut syncs, &cadence).await.unwrap();
+            control.rotation_schedules.rotate_due(&mut rotations, |_| Json::Null).await.unwrap();
+            control.sync.synchronize_due(&mut syncs, &cadence).await.unwrap();
         };
         costs.push(("idle", self.cost(idle).await));
         costs

@@ -27,7 +27,7 @@ async fn guarded() -> World {
 
 /// Makes a stack require approval, and returns the warning.
 async fn require(world: &World, stack: &str) -> Option<String> {
-    world.control.reviews().require(&world.admin, None, stack, Requirement::default()).await.unwrap()
+    world.control.reviews.require(&world.admin, None, stack, Requirement::default()).await.unwrap()
 }
 
 /// A stack at the target of `prod`.
@@ -46,12 +46,12 @@ fn destroy(stack: &str) -> DestroyForma {
 
 async fn submit(world: &World, proposal: Proposal) -> Review {
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-    world.control.reviews().submit(&world.admin, submission, |_| Json::Null).await.unwrap()
+    world.control.reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap()
 }
 
 /// Takes a change through its review, and returns the stacks whose approvers it needed.
 async fn pass(world: &World, proposal: Proposal) -> Vec<String> {
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let review = submit(world, proposal).await;
     reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap();
     let applied = reviews.apply(&world.admin, &review.id, &RequestOptions::default()).await.unwrap();
@@ -78,7 +78,7 @@ fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, ControlError>, stacks: 
 
 /// The stack and the subjects of each audited refusal, oldest first.
 async fn refusals(world: &World) -> Vec<Json> {
-    let log = world.control.audit_log().entries(&world.admin, None, 100, 0).await.unwrap().items;
+    let log = world.control.audit_log.entries(&world.admin, None, 100, 0).await.unwrap().items;
     let refused = log.into_iter().rev().filter(|entry| !entry.allowed);
     refused.map(|entry| json!([entry.actor, entry.subject, entry.detail["changes"]])).collect()
 }
@@ -88,7 +88,7 @@ async fn every_target_that_leads_there_needs_the_approval_and_only_a_run_is_audi
     let world = guarded().await;
     // Only its scope shows where `production` leads.
     for forma in [beside("side"), site("production")] {
-        let preview = world.control.formae().plan(&world.admin, &world.request(forma.clone())).await.unwrap();
+        let preview = world.control.formae.plan(&world.admin, &world.request(forma.clone())).await.unwrap();
         assert_eq!(Vec::from_iter(preview.stacks.guarded), ["prod"]);
         assert_refused(world.apply(forma).await, "`prod`");
     }
@@ -100,7 +100,7 @@ async fn every_target_that_leads_there_needs_the_approval_and_only_a_run_is_audi
     world.apply(site("test")).await.unwrap();
 
     let pending = submit(&world, Proposal::Apply(world.request(site("production")))).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     reviews.apply(&world.admin, &pending.id, &RequestOptions::default()).await.unwrap_err();
     assert!(refusals(&world).await.contains(&json!(["admin", "prod", [pending.id]])));
     assert_eq!(pass_apply(&world, site("production")).await, ["prod", "production"]);
@@ -111,11 +111,11 @@ async fn a_target_that_answers_only_during_the_run_gets_no_call() {
     let world = guarded().await;
     let away = || PluginError::Unavailable { namespace: "MEM".into(), reason: "no answer".into() };
     world.cloud().on_scope = Some(Box::new(move |_| Err(away())));
-    let applied = world.control.formae().apply(&world.admin, world.request(site("production"))).await;
+    let applied = world.control.formae.apply(&world.admin, world.request(site("production"))).await;
     world.cloud().on_scope = Some(Box::new(|_| Ok(Scope::new("prod"))));
     let operation = applied.unwrap().operation.unwrap();
-    world.control.operations().wait(&operation).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &operation).await.unwrap();
+    world.control.operations.wait(&operation).await.unwrap();
+    let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
     assert!(format!("{:?}", record.failure).contains("requires approval"), "{record:?}");
     assert_eq!(refusals(&world).await[0], json!(["admin", "prod", ["production"]]));
     assert_eq!(world.cloud().objects.len(), 1);
@@ -129,7 +129,7 @@ async fn the_takeover_of_a_guarded_place_by_another_target_can_be_reviewed() {
     world.cloud().on_scope = Some(Box::new(|_| Ok(Scope::new("prod"))));
     let mut request = world.request(site("side"));
     request.options.take_over = true;
-    let refusal = world.control.formae().apply(&world.admin, request.clone()).await.unwrap_err();
+    let refusal = world.control.formae.apply(&world.admin, request.clone()).await.unwrap_err();
     assert!(refusal.message.contains("The resources of the target `side` would be"), "{refusal}");
     assert_eq!(pass(&world, Proposal::Apply(request)).await[0], "prod");
     assert_refused(world.apply(changed(site("side"))).await, "`prod`");
@@ -149,7 +149,7 @@ async fn one_approval_does_not_make_the_target_shared() {
     assert_eq!(pass_apply(&world, beside("side")).await, ["prod", "side"]);
     assert_refused(world.apply(changed(beside("side"))).await, "`prod`");
     assert_refused(world.apply(beside("third")).await, "`prod`");
-    assert_refused(world.control.formae().destroy(&world.admin, &destroy("side")).await, "`prod`");
+    assert_refused(world.control.formae.destroy(&world.admin, &destroy("side")).await, "`prod`");
 
     let moving = MoveResource {
         project_id: None,
@@ -158,7 +158,7 @@ async fn one_approval_does_not_make_the_target_shared() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    assert_refused(world.control.state().move_resource(&world.admin, &moving).await, "`prod`");
+    assert_refused(world.control.state.move_resource(&world.admin, &moving).await, "`prod`");
     pass(&world, Proposal::Move(moving)).await;
     assert_refused(world.apply(beside("third")).await, "`prod`");
 
@@ -201,7 +201,7 @@ async fn the_policy_of_another_stack_changes_nothing_there() {
     world.cloud().objects.retain(|id, _| id.as_str() != "production0");
     tokio::time::sleep(Duration::from_secs(60)).await;
     let mut actions =
-        world.control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap();
+        world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap();
     assert_refused(actions.remove(0).outcome, "`prod`");
     assert_eq!(refusals(&world).await, [json!(["policy:auto-reconcile", "prod", ["production"]])]);
 }
@@ -211,7 +211,7 @@ fn covering(covers: Coverage) -> Requirement {
 }
 
 async fn restricted(world: &World) -> Vec<String> {
-    world.control.reviews().restricted_by(&world.admin, None, "prod").await.unwrap().0
+    world.control.reviews.restricted_by(&world.admin, None, "prod").await.unwrap().0
 }
 
 #[tokio::test(start_paused = true)]
@@ -224,7 +224,7 @@ async fn a_requirement_names_the_stacks_at_its_place_until_its_approvers_narrow_
     assert_eq!(restricted(&world).await, ["production"]);
 
     let narrow = covering(Coverage::Objects);
-    let refusal = world.control.reviews().require(&world.admin, None, "prod", narrow).await.unwrap_err();
+    let refusal = world.control.reviews.require(&world.admin, None, "prod", narrow).await.unwrap_err();
     assert_eq!(refusal.precise_code, Some(ErrorCode::ApprovalRequired));
     pass(&world, Proposal::Lift { project_id: None, stack: "prod".to_owned(), remaining: Some(narrow) })
         .await;
@@ -242,7 +242,7 @@ async fn own_objects_stay_guarded_at_a_shared_target_when_the_requirement_is_wid
     let twin = with(site("production"), "/Resources/0/Properties/name", "prod0".into());
     world.apply(twin.clone()).await.unwrap();
     for covers in [Coverage::Objects, Coverage::Place] {
-        world.control.reviews().require(&world.admin, None, "prod", covering(covers)).await.unwrap();
+        world.control.reviews.require(&world.admin, None, "prod", covering(covers)).await.unwrap();
         world.apply(beside(covers.as_str())).await.unwrap();
         assert_refused(world.apply(changed(twin.clone())).await, "`prod`");
     }
@@ -251,7 +251,7 @@ async fn own_objects_stay_guarded_at_a_shared_target_when_the_requirement_is_wid
 #[tokio::test(start_paused = true)]
 async fn a_create_that_would_overwrite_a_guarded_object_needs_approval_although_its_type_declares_no_name() {
     let world = unguarded().await;
-    world.control.reviews().require(&world.admin, None, "prod", covering(Coverage::Objects)).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "prod", covering(Coverage::Objects)).await.unwrap();
     for other in [site("production"), beside("dev")] {
         let twin = with(other.clone(), "/Resources/0/Properties/name", "prod0".into());
         assert_refused(world.apply(changed(twin)).await, "`prod`");

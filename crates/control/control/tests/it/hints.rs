@@ -167,7 +167,7 @@ fn seal_of_pin() -> Json {
 }
 
 async fn shown_attributes(world: &World, label: &str) -> Json {
-    let mut entries = world.control.state().entries(&world.admin, None, Some(label)).await.unwrap();
+    let mut entries = world.control.state.entries(&world.admin, None, Some(label)).await.unwrap();
     entries.remove(0).attributes.unwrap()
 }
 
@@ -182,7 +182,7 @@ async fn the_checksum_of_secret_content_is_stored_only_if_no_hint_names_it() {
         let (world, store) = world(hints, None).await;
         let copy = json!({ "name": "copy", "bytes": seal_of_pin() });
         let forma = stack("prod", "/prod", &[pin("text"), copy]);
-        let applied = world.control.formae().apply(&world.admin, world.request(forma)).await.unwrap();
+        let applied = world.control.formae.apply(&world.admin, world.request(forma)).await.unwrap();
         world.succeeds(&applied.operation.unwrap()).await;
         world.sync().await;
         assert_eq!(world.cloud().objects[&NativeId::from("copy")]["bytes"], seal);
@@ -236,7 +236,7 @@ async fn forgetting_secret_content_warns_that_discovery_can_read_it() {
         options: RequestOptions::default(),
     };
     let warnings =
-        world.control.state().forget_resources(&world.admin, &request).await.unwrap().planned.warnings;
+        world.control.state.forget_resources(&world.admin, &request).await.unwrap().planned.warnings;
     let warning =
         warnings.iter().find(|warning| warning.message.contains("state that reaches the blob")).unwrap();
     assert_eq!(
@@ -257,7 +257,7 @@ async fn discovery_stores_no_private_content_and_nothing_of_a_nested_target() {
     for (name, bits) in [("open", "0644"), ("own", "0600"), ("nested/theirs", "0644")] {
         world.cloud().objects.insert(name.into(), blob(name, bits));
     }
-    let found = world.control.discovery().discover(&world.admin, None, Some("outer")).await.unwrap().found;
+    let found = world.control.discovery.discover(&world.admin, None, Some("outer")).await.unwrap().found;
     let found: Vec<Json> = found.into_iter().map(|resource| resource.properties).collect();
     assert_eq!(found, [blob("open", "0644"), json!({ "name": "own", "bits": "0600" })]);
 }

@@ -22,12 +22,12 @@ impl World {
     async fn fails_beside(&self, mut forma: Json) {
         forma["Resources"].as_array_mut().unwrap().push(shop("bad=bad")["Resources"][0].clone());
         self.refuse_next(Operation::Create, "bad");
-        let applied = self.control.formae().apply(&self.admin, self.request(forma)).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, self.request(forma)).await.unwrap();
         assert_eq!(self.ended(&applied.operation.unwrap()).await, OperationStatus::Failed);
     }
 
     async fn plans_delete(&self, forma: Json) -> bool {
-        let planned = self.control.formae().plan(&self.admin, &self.request(forma)).await.unwrap();
+        let planned = self.control.formae.plan(&self.admin, &self.request(forma)).await.unwrap();
         planned.changes.iter().any(|change| change.action == "delete")
     }
 
@@ -51,14 +51,14 @@ async fn a_killed_rename_is_taken_back_after_it_was_resumed() {
         world.apply(shop("a=x")).await.unwrap();
         world.provider.next(Operation::Update, "b", how);
         let request = world.request(aliased(shop("b=y"), "a"));
-        let killed = world.control.formae().apply(&world.admin, request).await.unwrap().operation.unwrap();
+        let killed = world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap();
         world.provider.saw(Operation::Update, "b").await;
-        world.control.instance().shutdown(Duration::ZERO).await;
+        world.control.instance.shutdown(Duration::ZERO).await;
         tokio::time::sleep(MINUTE).await;
 
         world.control = open("later", store, clock, plugins(&world.provider)).await.0;
         assert!(!world.plans_delete(shop("c=x")).await);
-        world.control.instance().recover(&|_| true).await.unwrap();
+        world.control.instance.recover(&|_| true).await.unwrap();
         world.succeeds(&killed).await;
         world.assert_kept_as("y");
         world.apply(shop("a=x")).await.unwrap();
@@ -96,7 +96,7 @@ async fn neither_another_failure_nor_auto_reconcile_confirms_a_rename() {
     world.fails_beside(reconciled(aliased(shop("b=y"), "a"))).await;
     world.fails_beside(reconciled(aliased(shop("c=z"), "b"))).await;
     world.cloud().objects.values_mut().for_each(|table| table["comment"] = json!("by hand"));
-    let operation = world.control.stack_policies().reconcile(&world.admin, None, "shop").await.unwrap();
+    let operation = world.control.stack_policies.reconcile(&world.admin, None, "shop").await.unwrap();
     world.succeeds(&operation.unwrap()).await;
     world.apply(shop("a=x")).await.unwrap();
     world.assert_kept_as("x");

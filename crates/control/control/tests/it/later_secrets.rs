@@ -12,7 +12,7 @@ use formwork_scripted_plugin::How;
 use serde_json::json;
 
 async fn past(world: &World, operation: &OperationId) -> String {
-    format!("{:?}", world.control.history().plan(&world.admin, operation).await.unwrap())
+    format!("{:?}", world.control.history.plan(&world.admin, operation).await.unwrap())
 }
 
 #[tokio::test(start_paused = true)]
@@ -35,7 +35,7 @@ async fn history_and_blame_conceal_a_value_at_another_position_of_a_list() {
         let first = world.applying(with_value(json!([TOKEN, "still public"]))).await;
         let second = world.applying(with_value(json!(["still public", secret(later)]))).await;
         let query = BlameQuery { address: "a0".to_owned(), ..BlameQuery::default() };
-        let blame = world.control.history().blame(&world.admin, &query).await.unwrap();
+        let blame = world.control.history.blame(&world.admin, &query).await.unwrap();
         for shown in [past(&world, &first).await, past(&world, &second).await, format!("{blame:?}")] {
             assert!(!shown.contains(TOKEN) && shown.contains("still public"), "{shown}");
         }
@@ -47,9 +47,9 @@ async fn the_message_of_an_old_failure_is_redacted() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     let refusal = How::Refuse(OperationErrorCode::InvalidRequest, format!("`{TOKEN}` is not valid"));
     world.provider.next(Operation::Create, "a0", refusal);
-    let applied = world.control.formae().apply(&world.admin, world.request(with_value(TOKEN.into()))).await;
+    let applied = world.control.formae.apply(&world.admin, world.request(with_value(TOKEN.into()))).await;
     let failed = applied.unwrap().operation.unwrap();
-    let operations = world.control.operations();
+    let operations = &world.control.operations;
     operations.wait(&failed).await.unwrap();
     world.apply(with_value(secret(TOKEN))).await.unwrap();
 
@@ -70,7 +70,7 @@ async fn a_review_conceals_the_value_once_it_is_outdated() {
         let properties = json!([{ "name": "value", "after": 1234 }]);
         json!({ "plan": { "changes": [{ "logical_id": "a0", "diff": diff, "properties": properties }] } })
     };
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let id = reviews.submit(&world.admin, submission, render).await.unwrap().id;
     world.apply(with_value(secret("1234"))).await.unwrap();
     let plan = reviews.get(&world.admin, &id).await.unwrap().plan.unwrap();
@@ -100,8 +100,8 @@ async fn create(world: &World, template: TemplateInput) -> StackId {
         on_failure: OnFailure::Continue,
         options: RequestOptions::default(),
     };
-    let created = world.control.formations().create(&world.admin, request).await.unwrap();
-    world.control.operations().wait(&created.operation).await.unwrap();
+    let created = world.control.formations.create(&world.admin, request).await.unwrap();
+    world.control.operations.wait(&created.operation).await.unwrap();
     created.formation
 }
 
@@ -119,11 +119,11 @@ async fn a_revision_neither_shows_nor_restores_a_literal_in_the_clear() {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let updated = world.control.formations().update(&world.admin, &formation, request).await.unwrap();
+        let updated = world.control.formations.update(&world.admin, &formation, request).await.unwrap();
         world.succeeds(&updated.operation).await;
         updated.operation
     };
-    let views = world.control.formation_views();
+    let views = &world.control.formation_views;
     let properties = async |number| {
         let template = views.revision(&world.admin, &formation, number).await.unwrap().template.unwrap();
         template["resources"]["app"]["properties"].clone()
@@ -160,9 +160,9 @@ async fn discovery_conceals_the_secret_of_an_import_that_a_rollback_released() {
         on_failure: OnFailure::RollBack,
         options: RequestOptions::default(),
     };
-    let updated = world.control.formations().update(&world.admin, &formation, request).await.unwrap();
-    world.control.operations().wait(&updated.operation).await.unwrap();
+    let updated = world.control.formations.update(&world.admin, &formation, request).await.unwrap();
+    world.control.operations.wait(&updated.operation).await.unwrap();
     assert_eq!(world.live("app")["uses"], "rotated at once");
-    let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
+    let found = world.control.discovery.discover(&world.admin, None, None).await.unwrap().found;
     assert_eq!(found.iter().map(|object| &object.properties["uses"]).collect::<Vec<_>>(), [&mask()]);
 }

@@ -50,7 +50,7 @@ impl World {
     }
 
     async fn is_settled(&self, forma: Json) -> bool {
-        !self.control.formae().plan(&self.admin, &self.request(forma)).await.unwrap().changes_anything()
+        !self.control.formae.plan(&self.admin, &self.request(forma)).await.unwrap().changes_anything()
     }
 }
 
@@ -137,7 +137,7 @@ async fn a_cascade_deletes_the_resources_that_take_a_value_and_keeps_those_that_
     let mut request = world.request(without);
     request.options.cascade = true;
     world
-        .succeeds(&world.control.formae().apply(&world.admin, request).await.unwrap().operation.unwrap())
+        .succeeds(&world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap())
         .await;
     assert_eq!(world.provider.names(), ["other", "waits0"]);
     assert!(world.is_settled(site("waits")).await);
@@ -152,14 +152,14 @@ async fn a_dependency_can_be_removed_from_the_state() {
     let resources = vec!["a2".to_owned()];
     let request =
         ForgetResources { project_id: None, resources, simulate: false, options: RequestOptions::default() };
-    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     assert_eq!(forgotten.planned.warnings.len(), 2, "{:?}", forgotten.planned.warnings);
     world.succeeds(&forgotten.operation.unwrap()).await;
-    assert_eq!(world.control.state().entries(&world.admin, None, None).await.unwrap().len(), 3);
+    assert_eq!(world.control.state.entries(&world.admin, None, None).await.unwrap().len(), 3);
 
     // The former dependents can still be restored and destroyed.
     world.put("waits0", "by hand");
-    let restored = world.control.stack_policies().reconcile(&world.admin, None, "waits").await.unwrap();
+    let restored = world.control.stack_policies.reconcile(&world.admin, None, "waits").await.unwrap();
     world.succeeds(&restored.unwrap()).await;
     for stack in ["a", "waits"] {
         world.destroy(DestroySelector::Stack(stack.to_owned())).await;
@@ -211,11 +211,11 @@ async fn a_path_counts_from_the_apply_that_adds_it_until_it_is_removed() {
 async fn a_saved_plan_sends_the_value_that_is_live_when_it_is_applied() {
     let world = World::with(Cloud::default(), ignoring("declared", "one")).await;
     let request = world.request(ignoring("declared", "two"));
-    let (_, text) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
+    let (_, text) = world.control.formae.seal_plan(&world.admin, &request).await.sealed();
     world.set_first("meanwhile");
     let request =
         ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    let applied = world.control.formae().apply_plan_file(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply_plan_file(&world.admin, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
     assert_eq!(world.first(), "meanwhile two");
 }
@@ -228,15 +228,13 @@ async fn a_patch_and_auto_reconcile_keep_an_ignored_value() {
     let mut patch = world.request(with(forma("a", 1), "/Resources/0/Properties", json!({ "uses": "two" })));
     patch.mode = formwork_core_model::Mode::Patch;
     world.set_first("outside");
-    world
-        .succeeds(&world.control.formae().apply(&world.admin, patch).await.unwrap().operation.unwrap())
-        .await;
+    world.succeeds(&world.control.formae.apply(&world.admin, patch).await.unwrap().operation.unwrap()).await;
     assert_eq!(world.first(), "outside two");
 
     world.cloud().objects.insert("a0".into(), json!({ "name": "a0", "value": "again", "uses": "drifted" }));
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     let mut timers = formwork_control::PolicyTimers::default();
-    for acted in world.control.stack_policies().act_on_policies(&mut timers).await.unwrap() {
+    for acted in world.control.stack_policies.act_on_policies(&mut timers).await.unwrap() {
         world.succeeds(&acted.outcome.unwrap()).await;
     }
     assert_eq!(world.first(), "again two");

@@ -39,7 +39,7 @@ impl World {
     /// Starts an apply that stops in the create of a resource, until the gate is opened.
     async fn stalled_at(&self, label: &str, request: ApplyForma) -> OperationId {
         self.provider.next(Operation::Create, label, How::Gate);
-        let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
+        let operation = self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap();
         self.provider.saw(Operation::Create, label).await;
         operation
     }
@@ -57,18 +57,18 @@ impl World {
             simulate: false,
             options: RequestOptions { cascade: true, ..RequestOptions::default() },
         };
-        self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
+        self.succeeds(&self.control.formae.destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
     }
 
     async fn saves(&self, request: ApplyForma) -> String {
-        self.control.formae().seal_plan(&self.admin, &request).await.sealed().1
+        self.control.formae.seal_plan(&self.admin, &request).await.sealed().1
     }
 
     async fn applies_saved(&self, text: String) -> Result<(), ControlError> {
         let request =
             ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-        let applied = self.control.formae().apply_plan_file(&self.admin, request).await?;
+        let applied = self.control.formae.apply_plan_file(&self.admin, request).await?;
         self.succeeds(&applied.operation.unwrap()).await;
         Ok(())
     }
@@ -145,7 +145,7 @@ async fn named_policies_change_beside_any_operation_and_stay_for_a_stack_that_ha
     world.destroys(with_policy(on("a", 1, "eu", "t"), "nightly")).await.unwrap();
     world.lets_go(&running).await;
     let again = world.request(with_policy(on("b", 1, "us", "t"), "nightly"));
-    assert!(!world.control.formae().plan(&world.admin, &again).await.unwrap().changes_anything());
+    assert!(!world.control.formae.plan(&world.admin, &again).await.unwrap().changes_anything());
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,7 +153,7 @@ async fn the_holder_is_named_only_to_those_who_may_see_its_stacks() {
     let world = World::with(Cloud::default(), on("prod", 0, "eu", "old")).await;
     let running = world.stalled_at("prod0", world.request(on("prod", 1, "eu", "new"))).await;
     let request = world.request(on("dev", 1, "eu", "new"));
-    let named = world.control.formae().apply(&world.admin, request.clone()).await.unwrap_err();
+    let named = world.control.formae.apply(&world.admin, request.clone()).await.unwrap_err();
     let expected = format!(
         "The target `eu` is being changed by operation '{running}': an apply that `admin` started at \
          2027-01-15T08:00:00.000Z on one. Wait for it or cancel it."
@@ -176,12 +176,12 @@ async fn the_holder_is_named_only_to_those_who_may_see_its_stacks() {
         subject,
         ..world.admin.clone()
     };
-    let hidden = world.control.formae().apply(&developer, request.clone()).await.unwrap_err();
+    let hidden = world.control.formae.apply(&developer, request.clone()).await.unwrap_err();
     assert_eq!(
         hidden.message,
         "The target `eu` is being changed by another operation. Try again when it has ended."
     );
-    let planned = world.control.formae().plan(&developer, &request).await.unwrap();
+    let planned = world.control.formae.plan(&developer, &request).await.unwrap();
     assert_eq!(planned.refusals.len(), 1);
     let told = format!("{hidden:?} {:?} {:?}", planned.refusals, planned.warnings);
     assert!([running.as_str(), "admin", "prod"].iter().all(|secret| !told.contains(secret)), "{told}");

@@ -96,7 +96,7 @@ impl World {
     /// The resources that match a query, as `label=id`.
     async fn listed(&self, query: &str) -> Vec<String> {
         let asked = InventoryQuery { project_id: None, query: Some(query.to_owned()) };
-        let found = self.control.inventory().resources(&self.admin, &asked).await.unwrap();
+        let found = self.control.inventory.resources(&self.admin, &asked).await.unwrap();
         found
             .into_iter()
             .map(|resource| format!("{}={}", resource.label, resource.native_id.unwrap()))
@@ -104,16 +104,14 @@ impl World {
     }
 
     async fn discover(&self) {
-        self.control.discovery().discover(&self.admin, None, None).await.unwrap();
+        self.control.discovery.discover(&self.admin, None, None).await.unwrap();
     }
 
     async fn destroy(&self, what: DestroySelector) {
         let request =
             DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-        self.succeeds(
-            &self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap(),
-        )
-        .await;
+        self.succeeds(&self.control.formae.destroy(&self.admin, &request).await.unwrap().operation.unwrap())
+            .await;
     }
 
     /// The target's health after the provider has failed with `code` for some hours while the reaper was running.
@@ -122,7 +120,7 @@ impl World {
         self.sync().await;
         for _ in 0..hours * 3 {
             sleep(20 * MINUTE).await;
-            for reaping in self.control.reaper().reap_everywhere().await.unwrap() {
+            for reaping in self.control.reaper.reap_everywhere().await.unwrap() {
                 assert_eq!(self.succeeds(&reaping.operation).await, "policy:reap");
             }
         }
@@ -131,9 +129,7 @@ impl World {
     }
 
     async fn health(&self) -> HealthState {
-        self.control.inventory().targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0]
-            .health
-            .state
+        self.control.inventory.targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0].health.state
     }
 }
 
@@ -201,7 +197,7 @@ async fn a_new_target_is_looked_into_soon_and_what_was_found_goes_with_it() {
     let mut looks = Vec::new();
     for minute in 0..25 {
         looks.extend(
-            world.control.discovery().discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute),
+            world.control.discovery.discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute),
         );
         sleep(MINUTE).await;
     }
@@ -227,19 +223,13 @@ async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
     world.discover().await;
     let cadence = Cadence { others: Some(0), by_type: Vec::new() };
     assert!(
-        world.control.sync().synchronize_due(&mut SyncTimers::default(), &cadence).await.unwrap().is_none()
+        world.control.sync.synchronize_due(&mut SyncTimers::default(), &cadence).await.unwrap().is_none()
     );
     assert!(
-        world
-            .control
-            .stack_policies()
-            .act_on_policies(&mut PolicyTimers::default())
-            .await
-            .unwrap()
-            .is_empty()
+        world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap().is_empty()
     );
     assert!(world.listed("target:here").await.is_empty());
-    assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 2);
+    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped, 2);
     let mut referring = declared.clone();
     referring["Targets"] = json!([]);
     assert_eq!(world.apply(referring).await.unwrap_err().code, ErrorCode::TargetReaped);
@@ -257,10 +247,10 @@ async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_
     let world = World::with(Cloud::default(), declared).await;
     assert_eq!(world.refusing(DOWN, 25).await, HealthState::Reaped);
     world.cloud().calls = 0;
-    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(expired.outcome.unwrap_err().code, ErrorCode::TargetReaped);
     world.destroy(DestroySelector::Found("target:here".to_owned())).await;
-    assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 0);
+    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped, 0);
     assert_eq!(world.cloud().calls, 0);
 }
 
@@ -280,8 +270,8 @@ async fn a_target_is_not_reaped_that_refuses_or_was_written_to_or_says_never() {
 #[tokio::test(start_paused = true)]
 async fn a_project_is_not_deleted_from_under_its_stacks() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let refused = world.control.projects().delete(&world.admin, &world.project).await.unwrap_err();
+    let refused = world.control.projects.delete(&world.admin, &world.project).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::ProjectHasDependents);
     world.destroy(DestroySelector::Stack("a".to_owned())).await;
-    world.control.projects().delete(&world.admin, &world.project).await.unwrap();
+    world.control.projects.delete(&world.admin, &world.project).await.unwrap();
 }

@@ -99,7 +99,7 @@ async fn a_create_only_formula_follows_the_secrecy_of_its_operand_without_a_repl
         for value in [TOKEN.into(), secret(TOKEN), TOKEN.into()] {
             let is_secret = Json::is_object(&value);
             let planned =
-                world.control.formae().plan(&world.admin, &world.request(declared(value.clone()))).await;
+                world.control.formae.plan(&world.admin, &world.request(declared(value.clone()))).await;
             assert!(planned.unwrap().changes.iter().all(|change| change.action != "replace"));
             world.apply(declared(value.clone())).await.unwrap();
             assert_eq!(world.provider.calls(Operation::Create), 2, "{term:?} {value}");
@@ -173,7 +173,7 @@ async fn an_ignored_value_is_concealed_when_it_is_marked_and_is_not_sent() {
         let world = world().await;
         world.apply(ignoring(first.clone())).await.unwrap();
         let request = world.request(ignoring(marked.clone()));
-        let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
+        let planned = world.control.formae.plan(&world.admin, &request).await.unwrap();
         world.apply(ignoring(marked.clone())).await.unwrap();
         let shown = format!("{planned:?}{}{}", world.shown_state("a0").await, world.shown_state("a1").await);
         assert!(!shown.contains(TOKEN), "{shown}");
@@ -230,8 +230,8 @@ async fn an_unanswered_change_of_a_secret_that_reads_leave_out_is_sent_again() {
     world.apply(declared("the old one")).await.unwrap();
     world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = json!({ "user": "ada" });
     world.provider.next(Operation::Update, "a0", How::Hang);
-    let applied = world.control.formae().apply(&world.admin, world.request(declared(TOKEN))).await.unwrap();
-    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(declared(TOKEN))).await.unwrap();
+    world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     world.apply(declared(TOKEN)).await.unwrap();
     assert_eq!(world.live("a0")["value"]["token"], TOKEN);
 }

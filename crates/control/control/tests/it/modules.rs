@@ -289,7 +289,7 @@ impl Server {
     ) -> Result<(), ControlError> {
         let applied = self
             .control
-            .formae()
+            .formae
             .apply(principal, ApplyForma { options: deciding(decided), ..self.request(call) })
             .await?;
         self.succeeds(applied.operation).await;
@@ -307,21 +307,21 @@ impl Server {
             simulate: false,
             options: deciding(decided),
         };
-        let destroyed = self.control.formae().destroy(principal, &request).await?;
+        let destroyed = self.control.formae.destroy(principal, &request).await?;
         self.succeeds(destroyed.operation).await;
         Ok(())
     }
 
     /// Updates the call `a` with a run that is killed, and leaves two objects unsaved.
     async fn kill(&self) {
-        let applied = self.control.formae().apply(&self.admin, self.request(("a", "killed"))).await.unwrap();
-        self.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, self.request(("a", "killed"))).await.unwrap();
+        self.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     }
 
     async fn succeeds(&self, operation: Option<OperationId>) {
         let operation = operation.unwrap();
-        self.control.operations().wait(&operation).await.unwrap();
-        assert_eq!(self.control.operations().record(&self.admin, &operation).await.unwrap().failure, None);
+        self.control.operations.wait(&operation).await.unwrap();
+        assert_eq!(self.control.operations.record(&self.admin, &operation).await.unwrap().failure, None);
     }
 
     /// A caller who may do everything to stacks and targets, and is not an admin.
@@ -359,7 +359,7 @@ async fn a_limited_caller_runs_no_module_unless_the_operator_allows_it() {
         let server = Server::allowing(type_name, &["TFAWS"]).await;
         let dev = server.developer();
         for result in [
-            server.control.formae().plan(&dev, &server.request(("a", "logs"))).await.map(drop),
+            server.control.formae.plan(&dev, &server.request(("a", "logs"))).await.map(drop),
             server.apply(&dev, ("a", "other"), &[]).await,
             server.apply(&dev, ("b", "other"), &[]).await,
             server.destroy(&dev, &[]).await,
@@ -386,7 +386,7 @@ async fn every_group_of_a_request_needs_the_operators_permission() {
     forma["Schemas"][FOREIGN_GROUP] = forma["Schemas"][MODULE_TYPE].clone();
 
     let request = server.request_of(forma);
-    let error = server.control.formae().plan(&server.developer(), &request).await.map(drop).unwrap_err();
+    let error = server.control.formae.plan(&server.developer(), &request).await.map(drop).unwrap_err();
     assert_eq!(error.code, ErrorCode::Forbidden, "{error}");
     assert!(error.message.contains("add `ACME` to"), "{error}");
 }
@@ -450,7 +450,7 @@ async fn unsaved_objects_stop_every_run_until_each_has_a_decision() {
         let call = ("a", "logs");
         let adopt = ("a/cloud_bucket.this", Some("logs"));
         server.kill().await;
-        let planned = server.control.formae().plan(admin, &server.request(call)).await.unwrap();
+        let planned = server.control.formae.plan(admin, &server.request(call)).await.unwrap();
         let refusal = &planned.refusals[0].message;
         assert!(
             refusal.contains("a/cloud_bucket.this=logs") && refusal.contains("`--discard a`"),
@@ -505,7 +505,7 @@ async fn an_unchanged_call_is_run_only_if_it_may_depend_on_the_outside() {
         server.runner.calls().runs.clear();
         let mut request = server.request(call);
         request.options.refresh = Refresh::Changed;
-        let planned = server.control.formae().plan(&server.admin, &request).await.unwrap();
+        let planned = server.control.formae.plan(&server.admin, &request).await.unwrap();
         assert_eq!(planned.refresh.unwrap().unread == 0, is_run, "{call:?}");
         assert_eq!(server.runner.calls().runs.is_empty(), !is_run, "{call:?}");
     }
@@ -518,8 +518,8 @@ async fn restore_after_hotfix(name: &str) -> (Json, String) {
     let control = &server.control;
     // A restore looks its caller up again.
     let token = Secret::new("sk_admin".to_owned());
-    control.tokens().admin_token(&token, "here").await.unwrap();
-    let admin = control.authentication().authenticate(&token).await.unwrap();
+    control.tokens.admin_token(&token, "here").await.unwrap();
+    let admin = control.authentication.authenticate(&token).await.unwrap();
     let admin = Principal { default_project: Some(server.project.clone()), ..admin };
     server.apply(&admin, ("a", "mutable"), &[]).await.unwrap();
     let id = NativeId::from("a");
@@ -534,10 +534,10 @@ async fn restore_after_hotfix(name: &str) -> (Json, String) {
     }));
     let options = RequestOptions { restores: true, force: true, ..RequestOptions::default() };
     let applied =
-        control.formae().apply(&admin, ApplyForma { options, ..server.request_of(forma) }).await.unwrap();
+        control.formae.apply(&admin, ApplyForma { options, ..server.request_of(forma) }).await.unwrap();
     tokio::time::sleep(std::time::Duration::from_secs(30)).await;
 
-    let report = control.instance().restore_report(&applied.operation.unwrap()).await.unwrap().unwrap();
+    let report = control.instance.restore_report(&applied.operation.unwrap()).await.unwrap().unwrap();
     let live = server.runner.calls().properties[&id][RESOURCES][BUCKET]["name"].clone();
     assert_eq!(report.status, RestoreStatus::Incomplete, "the bucket has {live}: {report:?}");
     (live, report.resources[0].reason.clone().unwrap())

@@ -48,18 +48,18 @@ impl World {
             simulate: false,
             options: RequestOptions::default(),
         };
-        Ok(self.control.formae().destroy(principal, &request).await?.operation.unwrap())
+        Ok(self.control.formae.destroy(principal, &request).await?.operation.unwrap())
     }
 
     /// All that the developer can read of an operation, once it has ended.
     async fn told(&self, operation: &OperationId) -> String {
-        self.control.operations().wait(operation).await.unwrap();
-        let view = self.control.operations().get(&self.developer(&[]), operation).await.unwrap();
+        self.control.operations.wait(operation).await.unwrap();
+        let view = self.control.operations.get(&self.developer(&[]), operation).await.unwrap();
         format!("{:?} {:?}", view.record, view.events)
     }
 
     async fn expired(&self) -> Vec<String> {
-        let actions = self.control.stack_policies().check_ttl(&self.admin, None).await.unwrap();
+        let actions = self.control.stack_policies.check_ttl(&self.admin, None).await.unwrap();
         actions.into_iter().map(|action| action.stack).collect()
     }
 }
@@ -75,7 +75,7 @@ async fn a_limited_delete_never_connects_to_the_target_of_a_closed_stack() {
         heard.lock().unwrap().clear();
         let operation = if by_ttl {
             tokio::time::advance(Duration::from_secs(2)).await;
-            world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0).outcome
+            world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0).outcome
         } else {
             world.destroy_for(&dev, "a-dev").await
         };
@@ -135,9 +135,9 @@ async fn a_guest_neither_blocks_a_policy_nor_falls_under_its_owner() {
     let renamed =
         with(with(renamed, "/Stacks/0/Alias", "a-dev".into()), "/Resources/0/Stack", "b-dev".into());
     world.apply_for(&dev, renamed.clone()).await.unwrap();
-    let warnings = world.control.formae().plan(&dev, &world.request(renamed)).await.unwrap().warnings;
+    let warnings = world.control.formae.plan(&dev, &world.request(renamed)).await.unwrap().warnings;
     assert!(warnings[0].message.contains("does not follow the latest change"), "{warnings:?}");
-    let stacks = world.control.overview().stacks(&world.admin, None).await.unwrap();
+    let stacks = world.control.overview.stacks(&world.admin, None).await.unwrap();
     let expiry = |name: &str| stacks.iter().find(|stack| stack.name == name).unwrap().expires_at.unwrap();
     assert!(
         expiry("b-dev").since(expiry("prod")) >= 995_000,
@@ -208,7 +208,7 @@ async fn the_owner_of_a_target_neither_redirects_a_closed_guest_nor_keeps_it_bes
     let mut request = world.request(site("a-dev"));
     request.options.take_over = true;
     let lack = ["targets:ChangeTarget target:a-dev"];
-    assert_eq!(missing(world.control.formae().apply(&dev, request).await), lack);
+    assert_eq!(missing(world.control.formae.apply(&dev, request).await), lack);
 
     lead_to("one");
     let with_own_token = with(site("a-dev"), "/Targets/0/Config/Token", "the developer's".into());
@@ -227,16 +227,16 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
     let outputs = json!({ "name": name, "secret": secret });
     world.apply(with(site("prod"), "/Stacks/0/Outputs", outputs)).await.unwrap();
     let output = async || {
-        let secret = world.control.state().secret_output(&world.admin, None, "prod", "secret").await;
+        let secret = world.control.state.secret_output(&world.admin, None, "prod", "secret").await;
         assert_eq!(secret.unwrap().expose(), &json!("a-dev0"));
-        let all = world.control.state().outputs(&world.admin, None).await.unwrap();
+        let all = world.control.state.outputs(&world.admin, None).await.unwrap();
         all.into_iter().find(|outputs| outputs.stack == "prod").unwrap().values.get("name").cloned()
     };
     let dev = world.developer(&[]);
     let renamed =
         with(with(site("a-dev"), "/Stacks/0/Label", "b-dev".into()), "/Stacks/0/Alias", "a-dev".into());
     let renamed = with(renamed, "/Resources/0/Stack", "b-dev".into());
-    let planned = world.control.formae().plan(&dev, &world.request(renamed.clone())).await.unwrap();
+    let planned = world.control.formae.plan(&dev, &world.request(renamed.clone())).await.unwrap();
     assert!(!format!("{planned:?}").contains("prod"), "{planned:?}");
     world.apply_for(&dev, renamed).await.unwrap();
     assert_eq!(output().await, Some(json!("a-dev0")));
@@ -249,7 +249,7 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
         options: RequestOptions::default(),
     };
     world
-        .succeeds(&world.control.state().move_resource(&dev, &request).await.unwrap().operation.unwrap())
+        .succeeds(&world.control.state.move_resource(&dev, &request).await.unwrap().operation.unwrap())
         .await;
     assert_eq!(output().await, Some(json!("a-dev0")));
 }
@@ -263,7 +263,7 @@ async fn an_import_succeeds_although_a_value_equals_a_secret_of_the_operation() 
         importing["Resources"][0]["Properties"]["value"] = token.into();
         importing["Targets"] = json!([importing["Targets"][0], twin("other", "far")["Targets"][0]]);
         world.apply(importing.clone()).await.unwrap();
-        let again = world.control.formae().plan(&world.admin, &world.request(importing)).await.unwrap();
+        let again = world.control.formae.plan(&world.admin, &world.request(importing)).await.unwrap();
         assert!(!again.changes_anything(), "{token}: {:?}", again.changes);
     }
 }
@@ -280,7 +280,7 @@ async fn nothing_moves_out_of_a_stack_whose_secrets_are_denied() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let state = world.control.state();
+    let state = &world.control.state;
     let refused = state.move_resource(&dev, &moving("b-dev/moved")).await;
     assert_eq!(missing(refused), ["stack-secrets:ReadStackSecrets stack:a-dev"]);
     let renamed = state.move_resource(&dev, &moving("renamed")).await.unwrap();

@@ -40,8 +40,8 @@ fn with_scopes() -> Cloud {
 impl World {
     /// Runs an apply to its end. Returns its status, and the notes and failures of its events.
     async fn run_and_tell(&self, request: ApplyForma) -> (OperationStatus, String) {
-        let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
-        let operations = self.control.operations();
+        let operation = self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap();
+        let operations = &self.control.operations;
         operations.wait(&operation).await.unwrap();
         let events = operations.events(&self.admin, &operation, 0, 100).await.unwrap();
         let words = |event: Event| event.note.or(event.failure.map(|failure| failure.message));
@@ -51,7 +51,7 @@ impl World {
     }
 
     async fn owners_in_state(&self) -> Vec<String> {
-        let entries = self.control.state().entries(&self.admin, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}@{}", entry.stack, entry.label, entry.target)).collect()
     }
 
@@ -94,7 +94,7 @@ async fn the_plan_after_a_failed_apply_says_that_the_old_resource_is_only_forgot
     let edited = relabelled_unnoticed();
     assert_eq!(world.run_and_tell(world.request(edited.clone())).await.0, OperationStatus::Failed);
 
-    let planned = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(edited.clone())).await.unwrap();
     let warnings: Vec<&str> = planned.warnings.iter().map(|warning| warning.message.as_str()).collect();
     assert_eq!(warnings, ["`old` is only forgotten, and not deleted: `new` has the same object"]);
     world.apply(edited).await.unwrap();
@@ -139,7 +139,7 @@ async fn in_an_uncertain_place_nothing_is_deleted_or_forgotten_until_the_user_de
         simulate: false,
         options: RequestOptions::default(),
     };
-    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
     world.apply(moved).await.unwrap();
     assert_eq!((world.deletes(), world.owners_in_state().await), (0, vec!["a/old@there".to_owned()]));

@@ -21,8 +21,8 @@ fn allow(action: &str, stack: &str) -> Json {
 impl World {
     pub(crate) async fn directory_admin(&self) -> Principal {
         let token = Secret::new("sk_admin".to_owned());
-        self.control.tokens().admin_token(&token, "here").await.unwrap();
-        let admin = self.control.authentication().authenticate(&token).await.unwrap();
+        self.control.tokens.admin_token(&token, "here").await.unwrap();
+        let admin = self.control.authentication.authenticate(&token).await.unwrap();
         Principal { default_project: Some(self.project.clone()), ..admin }
     }
 
@@ -30,7 +30,7 @@ impl World {
     async fn drifted_for(&self, principal: &Principal) -> Vec<(String, bool)> {
         let filter = ResourceFilter { drifted: true, ..ResourceFilter::default() };
         let found =
-            self.control.overview().resources(principal, &filter, 100, 0).await.unwrap().items.into_iter();
+            self.control.overview.resources(principal, &filter, 100, 0).await.unwrap().items.into_iter();
         found.map(|(entry, drift)| (entry.label, matches!(drift.unwrap().found, DriftFound::Gone))).collect()
     }
 }
@@ -41,18 +41,18 @@ async fn stacks_come_in_pages_and_can_be_filtered() {
     for stack in ["db", "cache"] {
         let mut request = world.request(forma(stack, 1));
         request.options.environment = Some(EnvironmentName::new("prod").unwrap());
-        let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+        let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
         world.succeeds(&applied.operation.unwrap()).await;
     }
     world.put("db0", "edited");
     world.sync().await;
     let refusal = How::Refuse(OperationErrorCode::InvalidRequest, "no".to_owned());
     world.provider.next(Operation::Create, "web2", refusal);
-    let applied = world.control.formae().apply(&world.admin, world.request(forma("web", 3))).await;
-    world.control.operations().wait(&applied.unwrap().operation.unwrap()).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(forma("web", 3))).await;
+    world.control.operations.wait(&applied.unwrap().operation.unwrap()).await.unwrap();
     let reader = world.caller("ada", &[allow("stacks:ListStacks", "db")]);
     let page = async |principal, filter: StackFilter, offset| {
-        let found = world.control.overview().stack_page(principal, &filter, 2, offset).await.unwrap();
+        let found = world.control.overview.stack_page(principal, &filter, 2, offset).await.unwrap();
         json!([found.total, found.items.iter().map(|stack| &stack.name).collect::<Vec<_>>()])
     };
     let all = StackFilter::default;
@@ -80,7 +80,7 @@ async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
     world.cloud().objects.remove("web2");
     world.sync().await;
     world.cloud().calls = 0;
-    let overview = world.control.overview();
+    let overview = &world.control.overview;
     let sizes = async |principal| {
         let stacks = overview.stacks(principal, None).await.unwrap().into_iter();
         stacks
@@ -115,9 +115,7 @@ async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
 
     let mut repair = world.request(forma("web", 4));
     repair.options.force = true;
-    world
-        .succeeds(&world.control.formae().apply(&world.admin, repair).await.unwrap().operation.unwrap())
-        .await;
+    world.succeeds(&world.control.formae.apply(&world.admin, repair).await.unwrap().operation.unwrap()).await;
     assert_eq!(world.drifted_for(&world.admin).await, [], "an apply ends the drift, before any sync");
 }
 
@@ -127,7 +125,7 @@ async fn a_graph_has_200_nodes_or_all_and_none_of_a_hidden_stack() {
     let mut app = forma("app", 2);
     app["Resources"][0]["Properties"]["uses"] = forma("web", 2)["Resources"][1]["Properties"]["uses"].clone();
     world.apply(app).await.unwrap();
-    let overview = world.control.overview();
+    let overview = &world.control.overview;
     let shape = async |principal, stack, around| {
         let graph =
             overview.graph(principal, GraphQuery { stack, around, ..GraphQuery::default() }).await.unwrap();
@@ -151,7 +149,7 @@ async fn a_graph_has_200_nodes_or_all_and_none_of_a_hidden_stack() {
 async fn a_link_works_for_a_minute() {
     let world = World::with(Cloud::default(), forma("web", 1)).await;
     let admin = world.directory_admin().await;
-    let sign_in = world.control.sign_in();
+    let sign_in = &world.control.sign_in;
     let first = sign_in.create_link(&admin, "here").await.unwrap();
     let second = sign_in.create_link(&admin, "here").await.unwrap();
     sleep(MINUTE * 59 / 60).await;
@@ -167,12 +165,7 @@ async fn drift_is_announced_once_and_without_values() {
     let world = World::over(store.clone(), clock, Cloud::default()).await;
     world.apply(forma("web", 3)).await.unwrap();
     let webhook = json!({ "name": "w", "url": "https://example.org", "events": ["stacks.drift.*"] });
-    world
-        .control
-        .resources()
-        .create(&world.directory_admin().await, &"webhook".into(), webhook)
-        .await
-        .unwrap();
+    world.control.resources.create(&world.directory_admin().await, &"webhook".into(), webhook).await.unwrap();
     let stored = async |type_name: &str| {
         let query = ListQuery {
             type_name: type_name.into(),

@@ -72,7 +72,7 @@ async fn force_is_not_needed_where_nothing_is_lost() {
     let mut declared = forma("a", 2);
     declared["Resources"][1]["Properties"]["value"] = "x".into();
     let replacing = selecting(&declared, json!({ "Replace": ["a1"] }));
-    let planned = world.control.formae().plan(&world.admin, &world.request(replacing.clone())).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(replacing.clone())).await.unwrap();
     assert!(planned.drift.is_empty(), "{:?}", planned.drift);
 
     world.cloud().objects.retain(|id, _| id.as_str() != "a1");
@@ -101,7 +101,7 @@ async fn an_object_is_adopted_by_its_label_only_as_it_is() {
         world.discover().await;
         let options = RequestOptions { force: true, ..RequestOptions::default() };
         let forced = ApplyForma { options, ..world.request(declared("ours")) };
-        let refused = world.control.formae().plan(&world.admin, &forced).await.unwrap_err();
+        let refused = world.control.formae.plan(&world.admin, &forced).await.unwrap_err();
         assert_eq!(refused.diagnostics[0].code, ErrorCode::ImportRefused);
         world.refusal(declared("ours")).await;
         world.apply(allowed).await.unwrap();
@@ -148,7 +148,7 @@ async fn an_exclusion_covers_dependents_and_the_rest_is_reconciled() {
     let excluding = |names| selecting(&after, json!({ "Exclude": names }));
 
     let planned =
-        world.control.formae().plan(&world.admin, &world.request(excluding(json!(["a0", "c"])))).await;
+        world.control.formae.plan(&world.admin, &world.request(excluding(json!(["a0", "c"])))).await;
     assert_eq!(planned.unwrap().warnings[0].message, "This plan leaves out `a0`, `a1`, `c`");
     world.apply(excluding(json!(["a0", "c"]))).await.unwrap();
     assert_eq!(world.values(), "a0=declared a1=x b=new c=declared");
@@ -199,7 +199,7 @@ async fn kept_drift_lets_the_other_changes_through_and_remains_drift() {
         let keeping = selecting(&declared, json!({ "KeepDrift": true }));
         let mut request = world.request(keeping.clone());
         request.options.refresh = refresh;
-        let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
+        let planned = world.control.formae.plan(&world.admin, &request).await.unwrap();
         assert!(planned.drift.is_empty(), "{:?}", planned.drift);
         assert!(planned.warnings[0].message.starts_with("`a0` was changed"), "{:?}", planned.warnings);
         world.apply(keeping).await.unwrap();

@@ -41,7 +41,7 @@ impl Teams {
         world.apply(in_account("web", 1)).await.unwrap();
         world.apply(with(in_account("api", 1), "/Resources/0/Properties/uses", uses)).await.unwrap();
         for (stack, requirement) in [("web", of_web), ("api", Requirement::default())] {
-            world.control.reviews().require(&world.admin, None, stack, requirement).await.unwrap();
+            world.control.reviews.require(&world.admin, None, stack, requirement).await.unwrap();
         }
         let web_approver = member(&world, "lead", "approver:web*").await;
         Self { world, store, web_approver }
@@ -53,13 +53,13 @@ impl Teams {
 
     async fn submit(&self, proposal: Proposal) -> Review {
         let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-        self.world.control.reviews().submit(&self.world.admin, submission, |_| Json::Null).await.unwrap()
+        self.world.control.reviews.submit(&self.world.admin, submission, |_| Json::Null).await.unwrap()
     }
 
     /// Has the approver of `web` approve a forma's plan.
     async fn approve(&self, forma: Json) -> Result<Review, ControlError> {
         let review = self.submit(Proposal::Apply(self.world.request(forma))).await;
-        self.world.control.reviews().approve(&self.web_approver, &review.id, None, None).await
+        self.world.control.reviews.approve(&self.web_approver, &review.id, None, None).await
     }
 
     /// The message with which that fails.
@@ -71,7 +71,7 @@ impl Teams {
 
     async fn apply(&self, review: &Review) -> Review {
         let options = RequestOptions::default();
-        self.world.control.reviews().apply(&self.world.admin, &review.id, &options).await.unwrap()
+        self.world.control.reviews.apply(&self.world.admin, &review.id, &options).await.unwrap()
     }
 }
 
@@ -95,7 +95,7 @@ async fn a_stacks_own_approver_suffices_for_an_update_but_not_for_a_create_or_a_
     // The approver may apply no stack, and the target is also that of `api`.
     let id = teams.approve(updated_web()).await.unwrap().id;
     let options = RequestOptions::default();
-    let applied = teams.world.control.reviews().apply(&teams.web_approver, &id, &options).await.unwrap();
+    let applied = teams.world.control.reviews.apply(&teams.web_approver, &id, &options).await.unwrap();
     teams.world.succeeds(&applied.operation.unwrap()).await;
     assert!(teams.world.cloud().objects.values().any(|object| object["value"] == "changed"));
 }
@@ -131,7 +131,7 @@ async fn the_requirement_of_an_earlier_release_covers_updates_until_its_approver
     let job = Box::new(|tx: &mut dyn DomainTx| tx.update(change).map(|_| Json::Null));
     teams.store.domain(None, None, job).await.unwrap();
 
-    let reviews = teams.world.control.reviews();
+    let reviews = &teams.world.control.reviews;
     let relaxed = Requirement { allow_own_updates: Some(true), ..Requirement::default() };
     reviews.require(&teams.world.admin, None, "api", Requirement::default()).await.unwrap();
     let weakening = reviews.require(&teams.world.admin, None, "api", relaxed).await.unwrap_err();

@@ -50,7 +50,7 @@ fn both() -> Vec<File> {
 }
 
 async fn apply(world: &World, request: ApplyForma) -> PlannedForma {
-    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     if let Some(operation) = &applied.operation {
         world.succeeds(operation).await;
     }
@@ -59,15 +59,15 @@ async fn apply(world: &World, request: ApplyForma) -> PlannedForma {
 
 /// Applies some files together, and returns what the history keeps about that.
 async fn provenance(world: &World, files: Vec<File>) -> Provenance {
-    let applied = world.control.formae().apply(&world.admin, together(world, files, &[])).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &applied.operation.unwrap()).await.unwrap();
-    world.control.history().provenance(&world.admin, &record).await.unwrap().unwrap()
+    let applied = world.control.formae.apply(&world.admin, together(world, files, &[])).await.unwrap();
+    let record = world.control.operations.record(&world.admin, &applied.operation.unwrap()).await.unwrap();
+    world.control.history.provenance(&world.admin, &record).await.unwrap().unwrap()
 }
 
 async fn submit(world: &World, request: ApplyForma) -> Review {
     let proposal = Proposal::Apply(request);
     let submission = Submission { proposal, plan_hash: None, environment: None, source: "pr-1".to_owned() };
-    world.control.reviews().submit(&world.admin, submission, |_| Json::Null).await.unwrap()
+    world.control.reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap()
 }
 
 #[track_caller]
@@ -84,7 +84,7 @@ async fn files_that_were_applied_together_have_nothing_to_do_alone() {
     for own in files {
         assert_quiet(&apply(&world, alone(&world, own)).await);
     }
-    let stacks = world.control.state().outputs(&world.admin, None).await.unwrap();
+    let stacks = world.control.state.outputs(&world.admin, None).await.unwrap();
     let found: Vec<_> =
         stacks.iter().map(|stack| (stack.source_file.as_deref(), stack.values.len())).collect();
     assert_eq!(found, [(Some("a.pkl"), 0), (Some("b.pkl"), 1)]);
@@ -167,7 +167,7 @@ async fn a_destroy_keeps_a_target_that_a_file_with_resources_declares() {
     apply(&world, request.clone()).await;
     let what = DestroySelector::Declared(request.forma);
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: request.options };
-    let planned = world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned;
+    let planned = world.control.formae.destroy(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!(planned.changes.iter().map(|change| &*change.logical_id).collect::<Vec<_>>(), ["b0"]);
     assert_eq!(planned.composition.parts.len(), 2);
 }
@@ -175,7 +175,7 @@ async fn a_destroy_keeps_a_target_that_a_file_with_resources_declares() {
 #[tokio::test(start_paused = true)]
 async fn a_plan_file_keeps_the_files_that_wait_in_a_format_of_its_own() {
     let world = world().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let request = together(&world, both(), &["c.pkl"]);
     let (planned, text) = formae.seal_plan(&world.admin, &request).await.sealed();
     assert_eq!(planned.composition.waiting_files(), ["c.pkl"]);
@@ -189,7 +189,7 @@ async fn a_plan_file_keeps_the_files_that_wait_in_a_format_of_its_own() {
 #[tokio::test(start_paused = true)]
 async fn an_applied_review_names_the_files_that_the_plan_which_ran_has_left_out() {
     let world = world().await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let review = submit(&world, together(&world, both(), &["c.pkl"])).await;
     assert_eq!(review.waiting, ["c.pkl"]);
     reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap();
@@ -221,9 +221,9 @@ async fn a_stack_that_will_not_exist_gives_no_outputs() {
             json!([{ "Kind": "stack", "Name": "c", "Arguments": null, "Values": { "port": 5432 } }]);
         together(&world, files, &[])
     };
-    let never_created = world.control.formae().plan(&world.admin, &request(0)).await.unwrap_err();
+    let never_created = world.control.formae.plan(&world.admin, &request(0)).await.unwrap_err();
     apply(&world, request(1)).await;
-    let emptied = world.control.formae().plan(&world.admin, &request(0)).await.unwrap_err();
+    let emptied = world.control.formae.plan(&world.admin, &request(0)).await.unwrap_err();
     for error in [never_created, emptied] {
         assert!(format!("{error:?}").contains("the stack has no resources"), "{error:?}");
     }
@@ -232,7 +232,7 @@ async fn a_stack_that_will_not_exist_gives_no_outputs() {
 /// Guards `a` and `b`, and submits a change of both. `b` needs this many approvers.
 async fn review_of_two_teams(world: &World, approvers: u32) -> String {
     apply(world, together(world, both(), &[])).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     for (stack, approvers) in [("a", 1), ("b", approvers)] {
         let requirement = Requirement { approvers: Some(approvers), ..Requirement::default() };
         reviews.require(&world.admin, None, stack, requirement).await.unwrap();
@@ -255,7 +255,7 @@ async fn review_of_two_teams(world: &World, approvers: u32) -> String {
 #[tokio::test(start_paused = true)]
 async fn each_guarded_stack_needs_its_own_number_of_its_own_approvers() {
     let world = world().await;
-    let (reviews, id) = (world.control.reviews(), review_of_two_teams(&world, 2).await);
+    let (reviews, id) = (&world.control.reviews, review_of_two_teams(&world, 2).await);
     let mut submitter = world.admin.clone();
     submitter.via.login_id = Some("login".to_owned());
     let own = reviews.approve(&submitter, &id, None, None).await.unwrap_err();
@@ -276,7 +276,7 @@ async fn each_guarded_stack_needs_its_own_number_of_its_own_approvers() {
 #[tokio::test(start_paused = true)]
 async fn a_team_reads_only_its_part_of_a_review_and_learns_that_there_is_more() {
     let world = world().await;
-    let (reviews, id) = (world.control.reviews(), review_of_two_teams(&world, 1).await);
+    let (reviews, id) = (&world.control.reviews, review_of_two_teams(&world, 1).await);
     let ann = member(&world, "ann", "approver:a*").await;
     let review = reviews.get(&ann, &id).await.unwrap();
     assert_eq!(review.stacks, ["a"]);

@@ -26,7 +26,7 @@ fn selecting(mut declared: Json, selection: Json) -> Json {
 
 async fn patch(world: &World, declared: Json) -> PlannedForma {
     let request = ApplyForma { mode: Mode::Patch, ..world.request(declared) };
-    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
     applied.planned
 }
@@ -39,7 +39,7 @@ async fn patched(declared: Json) -> World {
 }
 
 async fn drift(world: &World) -> Vec<ResourceDrift> {
-    world.control.drift_reports().stack(&world.admin, None, "a").await.unwrap().resources
+    world.control.drift_reports.stack(&world.admin, None, "a").await.unwrap().resources
 }
 
 fn live(world: &World, name: &str) -> Json {
@@ -138,7 +138,7 @@ async fn auto_reconcile_restores_a_patch_as_its_plan_says() {
     assert!(planned.warnings.iter().any(|warning| warning.message.contains("keeps this patch")));
 
     world.put("a0", "by hand");
-    let operation = world.control.stack_policies().reconcile(&world.admin, None, "a").await.unwrap();
+    let operation = world.control.stack_policies.reconcile(&world.admin, None, "a").await.unwrap();
     world.succeeds(&operation.unwrap()).await;
     assert_eq!(live(&world, "a0"), "urgent");
     assert!(drift(&world).await[0].patch.is_some());
@@ -147,7 +147,7 @@ async fn auto_reconcile_restores_a_patch_as_its_plan_says() {
 #[tokio::test(start_paused = true)]
 async fn the_overview_counts_a_patch_as_drift() {
     let world = patched(valued(2, "urgent")).await;
-    assert_eq!(world.control.overview().stacks(&world.admin, None).await.unwrap()[0].drifted, Some(2));
+    assert_eq!(world.control.overview.stacks(&world.admin, None).await.unwrap()[0].drifted, Some(2));
 }
 
 #[tokio::test(start_paused = true)]
@@ -170,12 +170,12 @@ async fn a_patch_edits_the_element_that_it_names() {
 #[tokio::test(start_paused = true)]
 async fn a_rollback_of_patches_alone_does_not_warn_of_the_source() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let applied = world.control.formae().apply(&world.admin, world.request(valued(1, "good"))).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(valued(1, "good"))).await.unwrap();
     let good = applied.operation.unwrap();
     world.succeeds(&good).await;
     let request = RollBack { simulate: true, ..rollback_to(good) };
     let warns = async || {
-        let planned = world.control.formae().roll_back(&world.admin, &request).await.unwrap().planned;
+        let planned = world.control.formae.roll_back(&world.admin, &request).await.unwrap().planned;
         planned.warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::SourceDiffers))
     };
     patch(&world, valued(1, "urgent")).await;
@@ -189,7 +189,7 @@ async fn the_author_of_a_reviewed_patch_is_its_submitter() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
     let proposal = Proposal::Apply(ApplyForma { mode: Mode::Patch, ..world.request(valued(1, "urgent")) });
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
     let approver = world.approver().await;
     reviews.approve(&approver, &id, None, None).await.unwrap();

@@ -43,14 +43,14 @@ async fn assert_rejected(world: &World, value: Json, path: &str) {
 async fn placeholders_for_the_parts_of_one_secret_change_nothing() {
     let world = with_whole_secret().await;
     let request = world.request(with_value(json!({ "password": placeholder(), "user": placeholder() })));
-    assert!(world.control.formae().plan(&world.admin, &request).await.unwrap().plan.is_no_op());
+    assert!(world.control.formae.plan(&world.admin, &request).await.unwrap().plan.is_no_op());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_placeholder_keeps_its_part_while_another_changes() {
     let world = with_whole_secret().await;
     let edited = with_value(json!({ "user": "other-user", "password": placeholder() }));
-    let plan = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap().plan;
+    let plan = world.control.formae.plan(&world.admin, &world.request(edited.clone())).await.unwrap().plan;
     assert!(!json!(*plan).to_string().contains("first-password"));
     world.apply(edited).await.unwrap();
     assert_eq!(live(&world), json!({ "user": "other-user", "password": "first-password" }));
@@ -103,7 +103,7 @@ async fn a_value_that_was_never_stored_does_not_stop_other_changes() {
 #[tokio::test(start_paused = true)]
 async fn a_plan_warns_of_an_edited_text_that_keeps_its_whole_value() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    let formations = world.control.formations();
+    let formations = &world.control.formations;
     let template = |parameter: Json, text: &str| {
         let notes =
             json!({ "type": "memory", "properties": { "name": "notes", "description": { "sub": text } } });

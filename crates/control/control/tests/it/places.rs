@@ -48,12 +48,12 @@ impl World {
 
     async fn begin_in_place(&self, forma: Json, options: RequestOptions) -> Option<OperationId> {
         let request = ApplyForma { options, ..self.request(forma) };
-        self.control.formae().apply(&self.admin, request).await.unwrap().operation
+        self.control.formae.apply(&self.admin, request).await.unwrap().operation
     }
 
     async fn assert_fails(&self, operation: &OperationId, words: &str) {
-        self.control.operations().wait(operation).await.unwrap();
-        let record = self.control.operations().record(&self.admin, operation).await.unwrap();
+        self.control.operations.wait(operation).await.unwrap();
+        let record = self.control.operations.record(&self.admin, operation).await.unwrap();
         assert_eq!(record.status, OperationStatus::Failed);
         assert!(format!("{:?}", record.failure).contains(words), "{:?}", record.failure);
     }
@@ -61,7 +61,7 @@ impl World {
     async fn destroy_a(&self, options: RequestOptions) -> Result<(), ControlError> {
         let what = DestroySelector::Stack("a".to_owned());
         let request = DestroyForma { project_id: None, what, simulate: false, options };
-        self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
+        self.succeeds(&self.control.formae.destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
     }
 
@@ -72,7 +72,7 @@ impl World {
             simulate: false,
             options: RequestOptions::default(),
         };
-        let applied = self.control.formae().apply_plan_file(&self.admin, request).await?;
+        let applied = self.control.formae.apply_plan_file(&self.admin, request).await?;
         self.succeeds(&applied.operation.unwrap()).await;
         Ok(())
     }
@@ -86,8 +86,8 @@ async fn no_command_calls_a_target_that_leads_elsewhere_or_disarms_the_check() {
         { "Type": "auto-reconcile", "IntervalSeconds": 1 },
     ]);
     let world = World::in_place(declared.clone()).await;
-    let formae = world.control.formae();
-    let policies = world.control.stack_policies();
+    let formae = &world.control.formae;
+    let policies = &world.control.stack_policies;
     let admin = &world.admin;
     let (_, sealed) = formae.seal_plan(admin, &world.request(changed(declared.clone()))).await.sealed();
     let mut respelled = declared.clone();
@@ -107,7 +107,7 @@ async fn no_command_calls_a_target_that_leads_elsewhere_or_disarms_the_check() {
     let seen = world.sync().await;
     assert_eq!((seen.checked, seen.failed), (0, 9));
     assert!(seen.unseen[0].reason.contains("now leads to another cluster"), "{:?}", seen.unseen);
-    let scan = world.control.discovery().discover(admin, None, None).await.unwrap();
+    let scan = world.control.discovery.discover(admin, None, None).await.unwrap();
     assert_eq!((scan.found.len(), scan.left_out[0].1.failure.code.as_str()), (0, "wrong-cluster"));
     assert_refused(world.destroy_a(RequestOptions::default()).await, "wrong-cluster");
     assert_eq!(world.cloud().calls, 0);
@@ -126,7 +126,7 @@ async fn a_new_place_is_accepted_once_and_a_target_without_resources_follows_by_
     // A plan file keeps the consent, but only for the place that it was made for.
     world.switch_to("three");
     let request = ApplyForma { options: taking_over(), ..world.request(forma("a", 1)) };
-    let (_, sealed) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
+    let (_, sealed) = world.control.formae.seal_plan(&world.admin, &request).await.sealed();
     world.switch_to("four");
     assert_refused(world.apply_sealed(&sealed).await, "wrong-cluster");
     world.switch_to("three");
@@ -221,7 +221,7 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     retained["Stacks"][0]["Retain"] = json!(true);
     let world = World::in_place(retained).await;
     world.hide_scope();
-    let preview = world.control.formae().plan(&world.admin, &world.request(forma("new", 1))).await.unwrap();
+    let preview = world.control.formae.plan(&world.admin, &world.request(forma("new", 1))).await.unwrap();
     assert!(preview.refusals[0].message.starts_with("`new0` would fail"), "{:?}", preview.refusals);
     let operation = world.begin_in_place(forma("new", 1), RequestOptions::default()).await.unwrap();
     world.assert_fails(&operation, "no answer").await;
@@ -234,7 +234,7 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     let resources = vec!["a1".to_owned()];
     let options = RequestOptions::default();
     let request = ForgetResources { project_id: None, resources, simulate: false, options };
-    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
 }
 

@@ -32,7 +32,7 @@ async fn reviewed() -> World {
 }
 
 async fn plan(world: &World, forma: Json) -> PlannedForma {
-    world.control.formae().plan(&world.admin, &world.request(forma)).await.unwrap()
+    world.control.formae.plan(&world.admin, &world.request(forma)).await.unwrap()
 }
 
 fn with_value(value: Json) -> Json {
@@ -62,7 +62,7 @@ async fn a_plugin_warns_of_updates_and_deletes_and_is_not_asked_about_the_rest()
     let what = DestroySelector::Stack("app".to_owned());
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
     assert_eq!(
-        warnings(&world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned).len(),
+        warnings(&world.control.formae.destroy(&world.admin, &destroy).await.unwrap().planned).len(),
         2
     );
 }
@@ -119,7 +119,7 @@ async fn every_setting_counts_as_a_change_and_for_the_hash() {
         hashes.push(planned.hash);
 
         let approved_another = ApplyForma { options: approving(unchanged.hash), ..world.request(edited) };
-        let error = world.control.formae().apply(&world.admin, approved_another).await.unwrap_err();
+        let error = world.control.formae.apply(&world.admin, approved_another).await.unwrap_err();
         assert_eq!(error.code, ErrorCode::PlanOutdated);
     }
 }
@@ -130,11 +130,11 @@ async fn a_plan_file_shows_the_policy_of_a_stack_without_resources() {
     let mut empty = forma("app", 0);
     empty["Stacks"][0]["Policies"] = json!([ttl(60)]);
     let (planned, text) =
-        world.control.formae().seal_plan(&world.admin, &world.request(empty.clone())).await.sealed();
+        world.control.formae.seal_plan(&world.admin, &world.request(empty.clone())).await.sealed();
     assert!(planned.warnings[0].hint.as_ref().unwrap().contains("destroy --query stack:app"));
 
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    let applied = world.control.formae().apply_plan_file(&world.admin, file).await.unwrap();
+    let applied = world.control.formae.apply_plan_file(&world.admin, file).await.unwrap();
     assert_eq!((applied.planned.settings.len(), &applied.planned.settings), (1, &planned.settings));
     world.succeeds(&applied.operation.unwrap()).await;
     assert!(!plan(&world, empty).await.changes_anything());
@@ -149,17 +149,17 @@ async fn a_large_create_is_planned_with_one_copy_and_applied_whole() {
     for through_a_file in [false, true] {
         let world = World::with(Cloud::default(), forma("app", 1)).await;
         let request = world.request(declared.clone());
-        let (planned, text) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
+        let (planned, text) = world.control.formae.seal_plan(&world.admin, &request).await.sealed();
         let [create] = &planned.plan.steps[..] else { panic!("one step") };
         assert!(create.inputs.is_none() && create.has_inputs());
         let applied = if through_a_file {
             let file =
                 ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-            world.control.formae().apply_plan_file(&world.admin, file).await
+            world.control.formae.apply_plan_file(&world.admin, file).await
         } else {
             world
                 .control
-                .formae()
+                .formae
                 .apply(&world.admin, ApplyForma { options: approving(planned.hash), ..request })
                 .await
         };
@@ -180,7 +180,7 @@ async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
 
     let what = DestroySelector::Declared(world.request(alone).forma);
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    let planned = world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned;
+    let planned = world.control.formae.destroy(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!((planned.settings.len(), &planned.settings[0].after), (1, &None));
 }
 

@@ -19,21 +19,21 @@ impl World {
     }
 
     async fn previewed(&self, forma: Json, decisions: &Decisions) -> PlannedForma {
-        self.control.formae().plan(&self.admin, &self.deciding(forma, decisions)).await.unwrap()
+        self.control.formae.plan(&self.admin, &self.deciding(forma, decisions)).await.unwrap()
     }
 
     async fn destroy_previewed(&self, stack: &str) -> PlannedForma {
         let what = DestroySelector::Stack(stack.to_owned());
         let options = RequestOptions::default();
         let request = DestroyForma { project_id: None, what, simulate: true, options };
-        self.control.formae().destroy(&self.admin, &request).await.unwrap().planned
+        self.control.formae.destroy(&self.admin, &request).await.unwrap().planned
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_preview_names_the_operation_that_holds_its_stack() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let none = Decisions::new();
     world.provider.next(Operation::Create, "a1", How::Slow(MINUTE / 2));
     let running = formae.apply(&world.admin, world.request(forma("a", 2))).await.unwrap().operation.unwrap();
@@ -57,10 +57,10 @@ async fn a_preview_names_the_operation_that_holds_its_stack() {
 #[tokio::test(start_paused = true)]
 async fn a_create_of_unknown_outcome_fails_a_preview_until_it_is_decided() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     world.provider.next(Operation::Create, "a1", How::Lost);
     let failed = formae.apply(&world.admin, world.request(forma("a", 2))).await.unwrap().operation.unwrap();
-    world.control.operations().wait(&failed).await.unwrap();
+    world.control.operations.wait(&failed).await.unwrap();
     sleep(2 * MINUTE).await;
 
     let adopting = |id: &str| Decisions::from([("a1".to_owned(), Some(id.into()))]);

@@ -206,7 +206,7 @@ impl Server {
     }
 
     async fn restart_with(&mut self, versions: &[&'static str]) {
-        self.control.instance().shutdown(Duration::from_secs(60)).await;
+        self.control.instance.shutdown(Duration::from_secs(60)).await;
         let plugins = installed(versions, &self.cloud);
         self.control = open("later", self.store.clone(), self.clock.clone(), plugins).await.0;
     }
@@ -236,7 +236,7 @@ impl Server {
         stack: &str,
         values: &Json,
     ) -> Result<Option<OperationId>, ControlError> {
-        let applying = self.control.formae().apply(&self.admin, self.request(stack, values));
+        let applying = self.control.formae.apply(&self.admin, self.request(stack, values));
         Ok(locked(version).scope(applying).await?.operation)
     }
 
@@ -253,12 +253,12 @@ impl Server {
 
     async fn finish(&self, operation: Option<&OperationId>) {
         let Some(operation) = operation else { return };
-        self.control.operations().wait(operation).await.unwrap();
-        assert_eq!(self.control.operations().record(&self.admin, operation).await.unwrap().failure, None);
+        self.control.operations.wait(operation).await.unwrap();
+        assert_eq!(self.control.operations.record(&self.admin, operation).await.unwrap().failure, None);
     }
 
     async fn sync(&self) {
-        self.control.sync().synchronize(&self.admin, &Synchronize::default()).await.unwrap();
+        self.control.sync.synchronize(&self.admin, &Synchronize::default()).await.unwrap();
     }
 
     /// Rolls a stack back, from a project that has locked the new version.
@@ -272,7 +272,7 @@ impl Server {
             simulate: false,
             options: RequestOptions::default(),
         };
-        let applied = locked(NEW).scope(self.control.formae().roll_back(&self.admin, &request)).await?;
+        let applied = locked(NEW).scope(self.control.formae.roll_back(&self.admin, &request)).await?;
         self.finish(applied.operation.as_ref()).await;
         Ok(())
     }
@@ -282,7 +282,7 @@ impl Server {
         let what = DestroySelector::Found("target:here".to_owned());
         let request =
             DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-        let destroying = self.control.formae().destroy(&self.admin, &request);
+        let destroying = self.control.formae.destroy(&self.admin, &request);
         let applied = VersionChoice::default().scope(destroying).await?;
         self.finish(applied.operation.as_ref()).await;
         Ok(())
@@ -305,13 +305,13 @@ async fn each_stack_keeps_its_version_whoever_asks() {
 
     server.sync().await;
     assert_eq!(server.calls(), ["a 1.9.0", "b 1.10.0"]);
-    locked(OLD).scope(server.control.drift_reports().project(&server.admin, None)).await.unwrap();
+    locked(OLD).scope(server.control.drift_reports.project(&server.admin, None)).await.unwrap();
     assert_eq!(server.calls(), ["a 1.9.0", "b 1.10.0"]);
     server.apply(OLD, "a", &json!({ "a": 3 })).await.unwrap();
     server.roll_back("a", second.unwrap().unwrap()).await.unwrap();
     assert_eq!(server.calls(), ["a 1.9.0"]);
 
-    let uses = server.control.inventory().provider_uses(&server.admin, None).await.unwrap();
+    let uses = server.control.inventory.provider_uses(&server.admin, None).await.unwrap();
     assert_eq!(json!(uses), json!({ "tf": { OLD: 1, NEW: 1 } }));
     server.destroy_all().await.unwrap();
     assert_eq!(server.calls(), ["a 1.9.0", "b 1.10.0"]);
@@ -339,10 +339,10 @@ async fn a_plan_file_and_a_recovered_operation_run_with_the_version_that_planned
     let mut server = Server::with_two_stacks().await;
     let request = server.request("a", &json!({ "a": 2 }));
     let (_, text) =
-        locked(OLD).scope(server.control.formae().seal_plan(&server.admin, &request)).await.sealed();
+        locked(OLD).scope(server.control.formae.seal_plan(&server.admin, &request)).await.sealed();
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
     let applied =
-        locked(NEW).scope(server.control.formae().apply_plan_file(&server.admin, file)).await.unwrap();
+        locked(NEW).scope(server.control.formae.apply_plan_file(&server.admin, file)).await.unwrap();
     server.finish(applied.operation.as_ref()).await;
     assert_eq!(server.calls(), ["a 1.9.0"]);
 
@@ -351,7 +351,7 @@ async fn a_plan_file_and_a_recovered_operation_run_with_the_version_that_planned
     tokio::time::sleep(Duration::from_millis(500)).await;
     server.restart_with(&[NEW, OLD]).await;
     server.calls();
-    server.control.instance().recover(&|_| true).await.unwrap();
+    server.control.instance.recover(&|_| true).await.unwrap();
     server.finish(interrupted.as_ref()).await;
     assert_eq!(server.calls(), ["d 1.9.0"]);
 }
@@ -381,7 +381,7 @@ async fn a_request_without_a_lock_file_takes_the_newest_version_unless_one_has_c
     let apply = async |server: &Server, stack: &str| {
         let request = server.request(stack, &json!({ stack: 2 }));
         let applied =
-            VersionChoice::default().scope(server.control.formae().apply(&server.admin, request)).await;
+            VersionChoice::default().scope(server.control.formae.apply(&server.admin, request)).await;
         server.finish(applied.unwrap().operation.as_ref()).await;
         server.calls()
     };
@@ -419,7 +419,7 @@ async fn an_older_version_never_stands_in_and_the_state_can_still_be_edited() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let refused = locked(NEW).scope(server.control.state().move_resource(&server.admin, &moving)).await;
+    let refused = locked(NEW).scope(server.control.state.move_resource(&server.admin, &moving)).await;
     assert!(refused.unwrap_err().message.contains("uses the older version 1.9.0"));
 
     server.restart_with(&[OLD]).await;
@@ -432,7 +432,7 @@ async fn an_older_version_never_stands_in_and_the_state_can_still_be_edited() {
         options: RequestOptions::default(),
     };
     let forgotten =
-        locked(OLD).scope(server.control.state().forget_resources(&server.admin, &forgetting)).await;
+        locked(OLD).scope(server.control.state.forget_resources(&server.admin, &forgetting)).await;
     server.finish(forgotten.unwrap().operation.as_ref()).await;
     assert_eq!(server.calls(), ["a 1.9.0"]);
 }

@@ -42,11 +42,11 @@ async fn reading<T>(world: &World, work: impl Future<Output = T>) -> (T, Vec<Str
 }
 
 async fn plan(world: &World, request: &ApplyForma) -> (PlannedForma, Vec<String>) {
-    reading(world, async { world.control.formae().plan(&world.admin, request).await.unwrap() }).await
+    reading(world, async { world.control.formae.plan(&world.admin, request).await.unwrap() }).await
 }
 
 async fn run(world: &World, request: ApplyForma) -> Result<(), ControlError> {
-    if let Some(operation) = world.control.formae().apply(&world.admin, request).await?.operation {
+    if let Some(operation) = world.control.formae.apply(&world.admin, request).await?.operation {
         world.succeeds(&operation).await;
     }
     Ok(())
@@ -198,8 +198,8 @@ async fn none_reads_nothing_and_only_previews() {
         source: String::new(),
     };
     for refused in [
-        world.control.formae().seal_plan(&world.admin, &blind).await.unwrap_err(),
-        world.control.reviews().submit(&world.admin, submission, |_| Json::Null).await.unwrap_err(),
+        world.control.formae.seal_plan(&world.admin, &blind).await.unwrap_err(),
+        world.control.reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap_err(),
         run(&world, request(&world, forma("a", 4), Refresh::None)).await.unwrap_err(),
         run(&world, blind).await.unwrap_err(),
     ] {
@@ -211,7 +211,7 @@ async fn none_reads_nothing_and_only_previews() {
 #[tokio::test(start_paused = true)]
 async fn a_saved_plan_keeps_its_account_of_the_unread_resources() {
     let world = applied().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let changed = request(&world, valued("new"), Refresh::Changed);
     let (planned, text) = formae.seal_plan(&world.admin, &changed).await.sealed();
     assert_eq!(planned.refresh.as_ref().unwrap().unread, 2);
@@ -250,8 +250,8 @@ async fn a_resource_whose_last_step_failed_is_read() {
     let world = applied().await;
     let refusal = How::Refuse(OperationErrorCode::InvalidRequest, "no".to_owned());
     world.provider.next(Operation::Update, "a1", refusal);
-    let failing = world.control.formae().apply(&world.admin, world.request(valued("new"))).await.unwrap();
-    world.control.operations().wait(&failing.operation.unwrap()).await.unwrap();
+    let failing = world.control.formae.apply(&world.admin, world.request(valued("new"))).await.unwrap();
+    world.control.operations.wait(&failing.operation.unwrap()).await.unwrap();
     let (_, reads) = plan(&world, &request(&world, forma("a", 4), Refresh::Changed)).await;
     assert!(reads.contains(&"a1".to_owned()) && !reads.contains(&"a2".to_owned()), "{reads:?}");
 }
@@ -268,7 +268,7 @@ async fn a_template_reads_only_its_changes_although_the_others_get_new_positions
         }
         TemplateInput::Json(json!({ "resources": all }))
     };
-    let formations = world.control.formations();
+    let formations = &world.control.formations;
     let creation = CreateFormation {
         project_id: None,
         name: "site".to_owned(),

@@ -35,7 +35,7 @@ fn with_variables(world: &World, document: Json, variables: &[(&str, &str)]) -> 
 
 /// Applies a request, and returns the messages of its warnings about stacks that stay behind.
 async fn left_behind(world: &World, request: ApplyForma) -> Vec<String> {
-    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     if let Some(operation) = &applied.operation {
         world.succeeds(operation).await;
     }
@@ -51,7 +51,7 @@ fn messages(warnings: &[Diagnostic], code: ErrorCode) -> Vec<String> {
 }
 
 async fn stacks(world: &World) -> Vec<String> {
-    let found = world.control.inventory().stacks(&world.admin, &InventoryQuery::default()).await.unwrap();
+    let found = world.control.inventory.stacks(&world.admin, &InventoryQuery::default()).await.unwrap();
     found.iter().map(|stack| format!("{}:{}", stack.label, stack.resources)).collect()
 }
 
@@ -71,7 +71,7 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
 
     let mut new = in_stack("new", Some("old"), 2);
     new["Stacks"][0]["Policies"] = ttl;
-    let planned = world.control.formae().plan(&world.admin, &world.request(new.clone())).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(new.clone())).await.unwrap();
     let mut actions: Vec<_> =
         planned.changes.iter().map(|change| (&*change.logical_id, change.action)).collect();
     actions.sort_unstable();
@@ -88,16 +88,14 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
     world.apply(new.clone()).await.unwrap();
     assert_eq!(stacks(&world).await, ["b:1", "new:2"]);
     assert_eq!(world.cloud().objects.len(), 3);
-    assert_eq!(world.control.state().outputs(&world.admin, None).await.unwrap()[0].values["name"], "a0");
+    assert_eq!(world.control.state.outputs(&world.admin, None).await.unwrap()[0].values["name"], "a0");
 
     // The alias has done its work, even if the old label is used again.
     let mut reused = forma("old", 1);
     reused["Stacks"][0]["Description"] = json!("another");
     world.apply(reused).await.unwrap();
-    assert!(
-        !world.control.formae().plan(&world.admin, &world.request(new)).await.unwrap().changes_anything()
-    );
-    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap();
+    assert!(!world.control.formae.plan(&world.admin, &world.request(new)).await.unwrap().changes_anything());
+    let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap();
     assert_eq!(expired.iter().map(|action| &*action.stack).collect::<Vec<_>>(), ["new"]);
 }
 
@@ -105,8 +103,7 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
 async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
     let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
     let new = in_stack("new", Some("old"), 1);
-    let (_, text) =
-        world.control.formae().seal_plan(&world.admin, &world.request(new.clone())).await.sealed();
+    let (_, text) = world.control.formae.seal_plan(&world.admin, &world.request(new.clone())).await.sealed();
     world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
     let file = formwork_control::ApplyPlanFile {
         project_id: None,
@@ -115,8 +112,8 @@ async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
         options: RequestOptions::default(),
     };
 
-    let applied = world.control.formae().apply_plan_file(&world.admin, file).await.unwrap();
-    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    let applied = world.control.formae.apply_plan_file(&world.admin, file).await.unwrap();
+    world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(stacks(&world).await, ["new:1", "old:1"]);
     world.cloud().refusal = None;
     world.apply(new).await.unwrap();
@@ -130,11 +127,11 @@ async fn an_alias_for_the_stack_of_another_file_is_a_warning_and_deletes_nothing
     for (file, count) in [("main.pkl", 0), ("other.pkl", 1)] {
         let options = from_file(file);
         let request = ApplyForma { options, ..world.request(in_stack("new", Some("old"), 2)) };
-        let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
+        let planned = world.control.formae.plan(&world.admin, &request).await.unwrap();
         assert_eq!(messages(&planned.warnings, ErrorCode::StackAppliedElsewhere).len(), count, "{file}");
         let request =
             ApplyForma { options: from_file(file), ..world.request(in_stack("new", Some("old"), 1)) };
-        assert_eq!(world.control.formae().plan(&world.admin, &request).await.is_ok(), count == 0, "{file}");
+        assert_eq!(world.control.formae.plan(&world.admin, &request).await.is_ok(), count == 0, "{file}");
     }
 }
 
@@ -156,7 +153,7 @@ async fn an_alias_merges_no_stacks_and_renames_no_part_of_one() {
     };
     let patch = ApplyForma { mode: Mode::Patch, ..world.request(whole.clone()) };
     for partial in [selected("Only"), selected("Exclude"), patch] {
-        let error = world.control.formae().apply(&world.admin, partial).await.unwrap_err();
+        let error = world.control.formae.apply(&world.admin, partial).await.unwrap_err();
         assert!(error.message.contains("partial apply"), "{error:?}");
     }
     assert_eq!(stacks(&world).await, ["b:1", "old:2"]);
@@ -189,7 +186,7 @@ async fn a_destroy_names_the_resources_and_the_renamed_stack_that_it_leaves() {
         let ApplyForma { forma, options, .. } = with_variables(&world, document, &[]);
         let what = DestroySelector::Declared(forma);
         let request = DestroyForma { project_id: None, what, simulate: true, options };
-        world.control.formae().destroy(&world.admin, &request).await.unwrap().planned.warnings
+        world.control.formae.destroy(&world.admin, &request).await.unwrap().planned.warnings
     };
     assert!(warnings(in_stack("old", None, 3)).await.is_empty());
     assert_eq!(

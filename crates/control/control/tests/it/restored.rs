@@ -42,7 +42,7 @@ pub(crate) async fn restore(world: &World, store: &MemStore) -> Vec<Json> {
 async fn paused(world: &World) -> Vec<Json> {
     world
         .control
-        .restored_work()
+        .restored_work
         .paused()
         .await
         .unwrap()
@@ -55,8 +55,7 @@ async fn paused(world: &World) -> Vec<Json> {
 async fn acted(world: &World) -> Vec<String> {
     sleep(MINUTE).await;
     let mut stacks = Vec::new();
-    for action in world.control.stack_policies().act_on_policies(&mut PolicyTimers::default()).await.unwrap()
-    {
+    for action in world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap() {
         world.succeeds(&action.outcome.unwrap()).await;
         stacks.push(action.stack);
     }
@@ -76,7 +75,7 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
     world.put("app0", "deployed after the backup");
     world.apply(with_policy("later", &ttl)).await.unwrap();
     assert_eq!(acted(&world).await, ["later"]);
-    let policies = world.control.stack_policies();
+    let policies = &world.control.stack_policies;
     let admin = &world.admin;
     let expired = policies.check_ttl(admin, None).await.unwrap().remove(0).outcome.unwrap_err();
     let reconciled = policies.reconcile(admin, None, "app").await.unwrap_err();
@@ -87,12 +86,12 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
     renamed["Stacks"][0]["Label"] = json!("kept");
     renamed["Stacks"][0]["Alias"] = json!("trial");
     renamed["Resources"][0]["Stack"] = json!("kept");
-    let planned = world.control.formae().plan(admin, &world.request(renamed.clone())).await.unwrap();
+    let planned = world.control.formae.plan(admin, &world.request(renamed.clone())).await.unwrap();
     assert!(planned.warnings.iter().any(|warning| warning.message.contains("`kept` are paused")));
     world.apply(renamed).await.unwrap();
     assert_eq!((paused(&world).await, acted(&world).await), (vec![json!("app"), json!("kept")], vec![]));
 
-    let work = world.control.restored_work();
+    let work = &world.control.restored_work;
     let confined = Principal { scope: Some(world.project.clone()), ..admin.clone() };
     assert_eq!(
         work.decide(&confined, RestoreDecision::Resume, None).await.unwrap_err().code,

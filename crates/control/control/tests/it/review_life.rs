@@ -42,7 +42,7 @@ fn submission(proposal: Proposal, source: &str) -> Submission {
 
 async fn submit_as(world: &World, submitter: &Principal, proposal: Proposal, source: &str) -> Review {
     let render = |planned: formwork_control::PlannedForma| json!(planned.settings);
-    world.control.reviews().submit(submitter, submission(proposal, source), render).await.unwrap()
+    world.control.reviews.submit(submitter, submission(proposal, source), render).await.unwrap()
 }
 
 async fn submit(world: &World, proposal: Proposal, source: &str) -> Review {
@@ -51,19 +51,19 @@ async fn submit(world: &World, proposal: Proposal, source: &str) -> Review {
 
 async fn approved(world: &World, proposal: Proposal) -> Review {
     let review = submit(world, proposal, "").await;
-    world.control.reviews().approve(&world.approver().await, &review.id, None, None).await.unwrap()
+    world.control.reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap()
 }
 
 async fn apply(world: &World, review: &Review) -> Result<Review, ControlError> {
-    world.control.reviews().apply(&world.admin, &review.id, &RequestOptions::default()).await
+    world.control.reviews.apply(&world.admin, &review.id, &RequestOptions::default()).await
 }
 
 async fn read(world: &World, review: &Review) -> Review {
-    world.control.reviews().get(&world.admin, &review.id).await.unwrap()
+    world.control.reviews.get(&world.admin, &review.id).await.unwrap()
 }
 
 async fn count(world: &World, filter: ReviewFilter<'_>) -> usize {
-    world.control.reviews().list(&world.admin, None, filter, 1, 0).await.unwrap().total
+    world.control.reviews.list(&world.admin, None, filter, 1, 0).await.unwrap().total
 }
 
 const PENDING: ReviewFilter<'_> =
@@ -128,7 +128,7 @@ async fn an_equal_plan_returns_the_open_review_and_another_secret_does_not() {
 #[tokio::test(start_paused = true)]
 async fn a_plan_without_changes_outdates_the_review_that_it_reverts() {
     let world = world().await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let reverted = || submission(change(&world, "declared"), "");
     let first = approved(&world, change(&world, "mistake")).await;
     assert_eq!(reviews.submit_unchanged(&world.admin, reverted()).await.unwrap(), [first.id.as_str()]);
@@ -143,7 +143,7 @@ async fn a_plan_without_changes_outdates_the_review_that_it_reverts() {
 #[tokio::test(start_paused = true)]
 async fn absorbed_drift_of_a_guarded_stack_is_recorded_through_a_review() {
     let world = world().await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let mut absorbed = forma("a", 3);
     absorbed["Resources"][2]["Properties"]["value"] = "hotfix".into();
     let object = json!({ "name": "a2", "value": "hotfix", "uses": "a0" });
@@ -178,7 +178,7 @@ async fn a_review_is_either_superseded_or_applied() {
     let world = world().await;
     let review = approved(&world, change(&world, "first")).await;
     let newer = submission(change(&world, "second"), "");
-    let submitting = world.control.reviews().submit(&world.admin, newer, |_| Json::Null);
+    let submitting = world.control.reviews.submit(&world.admin, newer, |_| Json::Null);
     let (applied, submitted) = tokio::join!(apply(&world, &review), submitting);
     let is_superseded = submitted.is_ok_and(|newer| !newer.supersedes.is_empty());
     assert_ne!(applied.is_ok(), is_superseded);
@@ -189,7 +189,7 @@ async fn too_many_open_reviews_cost_their_submitter_the_oldest_and_block_nobody(
     let world = world().await;
     // With a second stack at the target, that is not a place which needs the approval of `a`.
     world.apply(forma("b", 1)).await.unwrap();
-    world.control.reviews().require(&world.admin, None, "a", Requirement::default()).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "a", Requirement::default()).await.unwrap();
     let guarded = submit(&world, change(&world, "urgent"), "").await;
     let preview = || Proposal::Apply(world.request(crate::effects::site("preview")));
     let kept = approved(&world, preview()).await;
@@ -249,7 +249,7 @@ async fn an_object_that_a_review_only_refers_to_may_drift_but_must_exist() {
     let review = approved(&world, change(&world, "new")).await;
     world.put("a0", "by hand");
     let dry_run = RequestOptions { dry_run: true, ..RequestOptions::default() };
-    world.control.reviews().apply(&world.admin, &review.id, &dry_run).await.unwrap();
+    world.control.reviews.apply(&world.admin, &review.id, &dry_run).await.unwrap();
     world.cloud().objects.retain(|id, _| id.as_str() != "a0");
     assert_stopped(&world, &review).await;
 }
@@ -312,11 +312,11 @@ async fn a_review_shows_the_outcome_of_its_operation() {
         let operation = started.operation.unwrap();
         if outcome == ReviewOutcome::Cancelled {
             assert_eq!(started.outcome, Some(ReviewOutcome::Running));
-            world.control.operations().cancel(&world.admin, &operation, true).await.unwrap();
+            world.control.operations.cancel(&world.admin, &operation, true).await.unwrap();
         }
-        world.control.operations().wait(&operation).await.unwrap();
+        world.control.operations.wait(&operation).await.unwrap();
         assert_eq!(read(&world, &review).await.outcome, Some(outcome));
-        let listed = world.control.reviews().list(&world.admin, None, ReviewFilter::default(), 1, 0).await;
+        let listed = world.control.reviews.list(&world.admin, None, ReviewFilter::default(), 1, 0).await;
         assert_eq!(listed.unwrap().items[0].outcome, Some(outcome));
         assert_eq!(apply(&world, &review).await.unwrap_err().meta.unwrap()["outcome"], outcome.as_str());
     }
@@ -341,7 +341,7 @@ async fn the_review_of_a_template_shows_its_outputs_and_is_equal_only_for_the_sa
         on_failure: OnFailure::Continue,
         options: RequestOptions::default(),
     };
-    let created = world.control.formations().create(&world.admin, creation).await.unwrap();
+    let created = world.control.formations.create(&world.admin, creation).await.unwrap();
     world.succeeds(&created.operation).await;
     let deploy = |default: &str| {
         let plan = PlanFormation {
@@ -375,11 +375,11 @@ async fn a_misspelt_project_is_not_taken_for_an_empty_one() {
         options: RequestOptions::default(),
     };
     let errors = [
-        control.formae().destroy(lost, &destruction).await.err(),
-        control.sync().synchronize(lost, &Synchronize::default()).await.err(),
-        control.reviews().list(lost, None, PENDING, 1, 0).await.err(),
-        control.reviews().requirements(lost, None).await.err(),
-        control.rules().list(lost, None).await.err(),
+        control.formae.destroy(lost, &destruction).await.err(),
+        control.sync.synchronize(lost, &Synchronize::default()).await.err(),
+        control.reviews.list(lost, None, PENDING, 1, 0).await.err(),
+        control.reviews.requirements(lost, None).await.err(),
+        control.rules.list(lost, None).await.err(),
     ];
     for error in errors {
         assert_eq!(error.unwrap().code, ErrorCode::ResourceNotFound);

@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 async fn guarded_prod() -> World {
     let world = World::with(Cloud::default(), site("prod")).await;
-    world.control.reviews().require(&world.admin, None, "prod", Requirement::default()).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "prod", Requirement::default()).await.unwrap();
     world
 }
 
 /// A stored user with a role and a login.
 pub(crate) async fn member(world: &World, name: &str, role: &str) -> Principal {
-    let users = world.control.users();
+    let users = &world.control.users;
     users.create_service_account(&world.admin, name.to_owned(), Role::User).await.unwrap();
     users.attach_policies(&world.admin, name, vec![role.to_owned()]).await.unwrap();
     let user = users.get(&world.admin, name).await.unwrap();
@@ -44,16 +44,16 @@ fn changed(stack: &str) -> Json {
 
 async fn approved(world: &World, submitter: &Principal, approver: &Principal, forma: Json) -> String {
     let review = submit(world, submitter, Proposal::Apply(world.request(forma))).await.unwrap();
-    world.control.reviews().approve(approver, &review.id, None, None).await.unwrap().id
+    world.control.reviews.approve(approver, &review.id, None, None).await.unwrap().id
 }
 
 async fn submit(world: &World, submitter: &Principal, proposal: Proposal) -> Result<Review, ControlError> {
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-    world.control.reviews().submit(submitter, submission, |_| Json::Null).await
+    world.control.reviews.submit(submitter, submission, |_| Json::Null).await
 }
 
 async fn apply(world: &World, caller: &Principal, id: &str) -> Result<(), ControlError> {
-    let review = world.control.reviews().apply(caller, id, &RequestOptions::default()).await?;
+    let review = world.control.reviews.apply(caller, id, &RequestOptions::default()).await?;
     world.succeeds(&review.operation.unwrap()).await;
     Ok(())
 }
@@ -80,7 +80,7 @@ async fn the_merge_job_applies_a_review_from_its_source() {
     let id = approved(&world, &job, &world.approver().await, changed("prod")).await;
     let merge = member(&world, "merge", "ci").await;
     let source = Proposal::Apply(world.request(changed("prod")));
-    let review = world.control.reviews().apply_if_same(&merge, &id, source, &RequestOptions::default()).await;
+    let review = world.control.reviews.apply_if_same(&merge, &id, source, &RequestOptions::default()).await;
     world.succeeds(&review.unwrap().operation.unwrap()).await;
 }
 
@@ -90,9 +90,9 @@ async fn whoever_may_apply_a_review_may_cancel_its_operation() {
     let bob = member(&world, "bob", "developer").await;
     let ada = member(&world, "ada", "approver").await;
     let id = approved(&world, &bob, &ada, changed("prod")).await;
-    let review = world.control.reviews().apply(&bob, &id, &RequestOptions::default()).await.unwrap();
+    let review = world.control.reviews.apply(&bob, &id, &RequestOptions::default()).await.unwrap();
     let operation = review.operation.unwrap();
-    let operations = world.control.operations();
+    let operations = &world.control.operations;
     for role in ["developer", "ci-plan"] {
         let other = member(&world, role, role).await;
         let refused = operations.cancel(&other, &operation, false).await;
@@ -140,7 +140,7 @@ async fn only_the_unchanged_target_of_a_guarded_stack_keeps_a_secret_that_is_lef
     let world = guarded_prod().await;
     world.apply(site("dev")).await.unwrap();
     let is_unchanged = async |forma: Json| {
-        let planned = world.control.formae().plan(&world.admin, &world.request(forma)).await;
+        let planned = world.control.formae.plan(&world.admin, &world.request(forma)).await;
         planned.is_ok_and(|planned| !planned.changes_anything())
     };
     assert!(is_unchanged(declared("prod", json!({ "Zone": "prod" }))).await);
@@ -153,9 +153,9 @@ async fn a_name_that_a_policy_shares_with_a_role_is_refused() {
     let world = guarded_prod().await;
     member(&world, "bob", "viewer").await;
     let policy = json!({ "name": "developer", "document": { "statement": [allow("stacks:*", "stack:a")] } });
-    world.control.resources().create(&world.admin, &"policy".into(), policy).await.unwrap();
+    world.control.resources.create(&world.admin, &"policy".into(), policy).await.unwrap();
     let attach = async |name: &str| {
-        world.control.users().attach_policies(&world.admin, "bob", vec![name.to_owned()]).await
+        world.control.users.attach_policies(&world.admin, "bob", vec![name.to_owned()]).await
     };
     assert!(attach("developer").await.unwrap_err().message.contains("role:developer, pol_"));
     assert_eq!(attach("developper").await.unwrap_err().code, ErrorCode::PolicyNotFound);
@@ -170,14 +170,14 @@ async fn approvers_are_told_that_a_secret_leaves_a_guarded_stack() {
     for (visibility, notes) in [("Clear", vec![]), ("Opaque", vec![note])] {
         let id =
             approved(&world, &bob, &world.approver().await, referring("web-dev", "prod", visibility)).await;
-        assert_eq!(world.control.reviews().get(&bob, &id).await.unwrap().notes, notes);
+        assert_eq!(world.control.reviews.get(&bob, &id).await.unwrap().notes, notes);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_merge_job_withdraws_only_the_review_of_a_pull_request() {
     let world = guarded_prod().await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let ada = world.approver().await;
     let merge = member(&world, "merge", "ci").await;
     let bob = member(&world, "bob", "developer").await;
@@ -265,7 +265,7 @@ async fn a_developer_destroys_and_edits_the_state_through_a_review() {
         let bob = member(&world, "bob", "developer").await;
         let id = submit(&world, &bob, proposal).await.unwrap().id;
         apply(&world, &bob, &id).await.unwrap_err();
-        world.control.reviews().approve(&world.approver().await, &id, None, None).await.unwrap();
+        world.control.reviews.approve(&world.approver().await, &id, None, None).await.unwrap();
         apply(&world, &bob, &id).await.unwrap();
         assert_eq!(world.cloud().objects.len(), remaining);
     }
@@ -296,6 +296,6 @@ async fn a_dev_target_at_the_address_of_production_is_refused_with_the_ways_on()
 #[tokio::test(start_paused = true)]
 async fn a_requirement_takes_no_pattern() {
     let world = guarded_prod().await;
-    let refused = world.control.reviews().require(&world.admin, None, "*-prod", Requirement::default()).await;
+    let refused = world.control.reviews.require(&world.admin, None, "*-prod", Requirement::default()).await;
     assert!(refused.unwrap_err().message.contains("takes no pattern"));
 }

@@ -137,14 +137,14 @@ fn assert_protected(error: &ControlError) {
 
 impl World {
     async fn applied(&self, forma: Json) -> OperationId {
-        let applied = self.control.formae().apply(&self.admin, self.request(forma)).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, self.request(forma)).await.unwrap();
         let operation = applied.operation.unwrap();
         self.succeeds(&operation).await;
         operation
     }
 
     async fn rolled_back(&self, request: RollBack) -> Result<(), ControlError> {
-        if let Some(operation) = self.control.formae().roll_back(&self.admin, &request).await?.operation {
+        if let Some(operation) = self.control.formae.roll_back(&self.admin, &request).await?.operation {
             self.succeeds(&operation).await;
         }
         Ok(())
@@ -153,13 +153,13 @@ impl World {
     async fn destroyed(&self, what: DestroySelector) -> Result<(), ControlError> {
         let request =
             DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-        self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
+        self.succeeds(&self.control.formae.destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
     }
 
     async fn patched(&self, forma: Json) {
         let request = ApplyForma { mode: Mode::Patch, ..self.request(forma) };
-        self.succeeds(&self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap())
+        self.succeeds(&self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap())
             .await;
     }
 
@@ -169,8 +169,8 @@ impl World {
     }
 
     pub(crate) async fn ended(&self, operation: &OperationId) -> OperationStatus {
-        self.control.operations().wait(operation).await.unwrap();
-        self.control.operations().record(&self.admin, operation).await.unwrap().status
+        self.control.operations.wait(operation).await.unwrap();
+        self.control.operations.record(&self.admin, operation).await.unwrap().status
     }
 
     pub(crate) async fn formation(&self, resources: Json) -> StackId {
@@ -183,17 +183,15 @@ impl World {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let created = self.control.formations().create(&self.admin, request).await.unwrap();
+        let created = self.control.formations.create(&self.admin, request).await.unwrap();
         self.succeeds(&created.operation).await;
         created.formation
     }
 
     async fn updated(&self, formation: &StackId, request: UpdateFormation) -> OperationStatus {
         let request = UpdateFormation { on_failure: OnFailure::Continue, ..request };
-        self.ended(
-            &self.control.formations().update(&self.admin, formation, request).await.unwrap().operation,
-        )
-        .await
+        self.ended(&self.control.formations.update(&self.admin, formation, request).await.unwrap().operation)
+            .await
     }
 
     pub(crate) async fn deployed(&self, formation: &StackId, resources: Json) -> OperationStatus {
@@ -242,8 +240,8 @@ async fn a_stack_that_gains_a_safeguard_gives_it_to_the_resources_that_the_edit_
     // The failed create keeps the operation from forgetting `b`, and its stack gains nothing in the next.
     let retaining = flagged(shop("a=a c=c"), "Retain");
     world.refuse_next(Operation::Create, "c");
-    let failed = world.control.formae().apply(&world.admin, world.request(retaining.clone())).await.unwrap();
-    world.control.operations().wait(&failed.operation.unwrap()).await.unwrap();
+    let failed = world.control.formae.apply(&world.admin, world.request(retaining.clone())).await.unwrap();
+    world.control.operations.wait(&failed.operation.unwrap()).await.unwrap();
     world.applied(retaining).await;
     assert_eq!(world.tables("name"), json!(["a", "b", "c"]));
     assert_eq!(world.listed("stack:shop").await.len(), 2);
@@ -369,7 +367,7 @@ async fn auto_reconcile_uses_no_consent_to_a_loss_and_restores_the_rest() {
     world.applied(forma).await;
     world.alter("a", "columns", 2.into());
     world.alter("b", "comment", "by hand".into());
-    let operation = world.control.stack_policies().reconcile(&world.admin, None, "shop").await.unwrap();
+    let operation = world.control.stack_policies.reconcile(&world.admin, None, "shop").await.unwrap();
     world.succeeds(&operation.unwrap()).await;
     assert_eq!(
         (world.tables("columns"), world.tables("comment")),
@@ -383,7 +381,7 @@ async fn the_ttl_of_a_protected_stack_says_why_it_fails() {
     let policies = json!([{ "Type": "ttl", "TTLSeconds": 1, "OnDependents": "abort" }]);
     world.applied(with(flagged(shop("a=a"), "Protect"), "/Stacks/0/Policies", policies)).await;
     tokio::time::advance(std::time::Duration::from_secs(2)).await;
-    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0);
     let message = "Cannot destroy stack `shop`: `a` is protected and would have to be deleted";
     assert_eq!(expired.outcome.unwrap_err().message, message);
 }
@@ -405,8 +403,7 @@ async fn neither_a_revision_nor_the_template_that_it_leaves_lifts_a_safeguard() 
         let table = world.cloud().objects.values().next().unwrap().clone();
         assert_eq!(table, json!({ "name": "a", "comment": "by hand" }));
     }
-    let refused =
-        world.control.formations().delete(&world.admin, &formation, &RequestOptions::default()).await;
+    let refused = world.control.formations.delete(&world.admin, &formation, &RequestOptions::default()).await;
     assert!(refused.is_err_and(|error| format!("{error:?}").contains("protected")));
 }
 
@@ -444,7 +441,7 @@ async fn a_flag_that_a_failed_apply_gives_a_stack_covers_the_resources_that_it_d
         world.applied(both.clone()).await;
         world.refuse_next(Operation::Update, "a");
         let failing = world.request(flagged(setting(both, "columns", 2.into()), flag));
-        let failed = world.control.formae().apply(&world.admin, failing).await.unwrap();
+        let failed = world.control.formae.apply(&world.admin, failing).await.unwrap();
         assert_eq!(world.ended(&failed.operation.unwrap()).await, OperationStatus::Failed);
 
         let removal = flagged(shop("a=a"), flag);
@@ -554,7 +551,7 @@ async fn a_revision_keeps_a_later_password_until_a_template_removes_it() {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let warnings = world.control.formations().plan(&world.admin, preview).await.unwrap().warnings;
+        let warnings = world.control.formations.plan(&world.admin, preview).await.unwrap().warnings;
         assert!(warnings.iter().any(|warning| warning.message.contains("`Role.password` is not removed")));
         let request = UpdateFormation { revision, ..UpdateFormation::default() };
         assert_eq!(world.updated(&formation, request).await, OperationStatus::Succeeded);
@@ -585,7 +582,7 @@ async fn a_revision_needs_the_parameter_of_a_password_that_was_removed_since() {
     world.deployed(&formation, plain).await;
 
     let request = UpdateFormation { revision: Some(2), ..UpdateFormation::default() };
-    let refused = world.control.formations().update(&world.admin, &formation, request).await.unwrap_err();
+    let refused = world.control.formations.update(&world.admin, &formation, request).await.unwrap_err();
     assert!(refused.diagnostics[0].message.contains("`Role.password` has no previous value"), "{refused:?}");
 }
 
@@ -615,6 +612,6 @@ async fn a_plan_foresees_that_a_retained_object_is_in_the_way_of_its_replacement
     let retaining = flagged(shop("a=a"), "Retain");
     world.applied(retaining.clone()).await;
     let request = world.request(with(retaining, "/Selection", json!({ "Replace": ["a"] })));
-    let refused = world.control.formae().plan(&world.admin, &request).await.unwrap_err();
+    let refused = world.control.formae.plan(&world.admin, &request).await.unwrap_err();
     assert!(refused.diagnostics[0].message.contains("its old object is retained"), "{refused:?}");
 }

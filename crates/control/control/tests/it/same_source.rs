@@ -13,7 +13,7 @@ fn secret(value: &str) -> Json {
 }
 
 async fn approved(world: &World, proposal: Proposal) -> String {
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
     reviews.approve(&world.approver().await, &id, None, None).await.unwrap();
@@ -21,7 +21,7 @@ async fn approved(world: &World, proposal: Proposal) -> String {
 }
 
 async fn apply(world: &World, id: &str, source: Proposal) -> Result<Review, ControlError> {
-    world.control.reviews().apply_if_same(&world.admin, id, source, &RequestOptions::default()).await
+    world.control.reviews.apply_if_same(&world.admin, id, source, &RequestOptions::default()).await
 }
 
 #[track_caller]
@@ -59,7 +59,7 @@ async fn any_other_value_secret_or_setting_is_a_difference_and_leaves_the_approv
         environment: Some(EnvironmentName::new("dev").unwrap()),
         ..RequestOptions::default()
     };
-    let result = world.control.reviews().apply_if_same(&world.admin, &id, same.clone(), &elsewhere).await;
+    let result = world.control.reviews.apply_if_same(&world.admin, &id, same.clone(), &elsewhere).await;
     assert_differs(result, "another environment");
     assert!(world.cloud().objects.values().all(|object| object["value"] == "declared"));
 
@@ -143,7 +143,7 @@ async fn an_approval_outlives_an_operation_on_other_resources_but_its_stored_pla
     let world = World::with(Cloud::default(), valued(&["old", "old", "old"])).await;
     let id = approved(&world, proposing(&world, &["old", "new"])).await;
     world.apply(valued(&["theirs", "old", "old"])).await.unwrap();
-    let stored = world.control.reviews().apply(&world.admin, &id, &RequestOptions::default()).await;
+    let stored = world.control.reviews.apply(&world.admin, &id, &RequestOptions::default()).await;
     assert_differs(stored, "stored plan is outdated");
     assert_differs(apply(&world, &id, proposing(&world, &["old", "new"])).await, "also changes `a0`");
 
@@ -192,7 +192,7 @@ async fn an_approved_create_does_not_follow_its_target_to_another_place() {
 #[tokio::test(start_paused = true)]
 async fn submitting_the_same_changes_again_keeps_the_approval_and_renews_the_stored_plan() {
     let world = World::with(Cloud::default(), valued(&["old", "old"])).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let id = approved(&world, proposing(&world, &["old", "new"])).await;
     world.apply(valued(&["theirs", "old"])).await.unwrap();
     let proposal = proposing(&world, &["theirs", "new"]);
@@ -238,10 +238,10 @@ async fn the_approval_of_a_template_outlives_an_output_that_another_review_has_a
         let id = approved(&world, source.clone()).await;
         let operation = apply(&world, &id, source).await.unwrap().operation.unwrap();
         world.succeeds(&operation).await;
-        world.control.operations().record(&world.admin, &operation).await.unwrap().stacks.into_iter().next()
+        world.control.operations.record(&world.admin, &operation).await.unwrap().stacks.into_iter().next()
     };
     let bot = pass(deploy(None, "notes", json!({}))).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let proposal = deploy(bot.clone(), "renamed", json!({}));
     let submission = Submission { proposal, plan_hash: None, environment: None, source: "rename".to_owned() };
     let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;

@@ -29,7 +29,7 @@ fn publishing(count: usize, name: &str) -> Json {
 }
 
 async fn save(world: &World, forma: Json) -> String {
-    world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.sealed().1
+    world.control.formae.seal_plan(&world.admin, &world.request(forma)).await.sealed().1
 }
 
 async fn apply_saved(world: &World, text: &str, simulate: bool) -> Result<AppliedForma, ControlError> {
@@ -39,7 +39,7 @@ async fn apply_saved(world: &World, text: &str, simulate: bool) -> Result<Applie
         simulate,
         options: RequestOptions::default(),
     };
-    let applied = world.control.formae().apply_plan_file(&world.admin, request).await?;
+    let applied = world.control.formae.apply_plan_file(&world.admin, request).await?;
     if let Some(operation) = &applied.operation {
         world.succeeds(operation).await;
     }
@@ -58,7 +58,7 @@ async fn patch(world: &World) {
     declared["Resources"][0]["Label"] = "extra".into();
     declared["Resources"][0]["Properties"]["name"] = "extra".into();
     let request = ApplyForma { mode: Mode::Patch, ..world.request(declared) };
-    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
 }
 
@@ -71,7 +71,7 @@ async fn look_up(world: &World) -> Result<Lookup, ControlError> {
         arguments: Secret::new(Json::Null),
         take_over: false,
     };
-    world.control.lookups().read(&world.admin, &request).await
+    world.control.lookups.read(&world.admin, &request).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,7 +80,7 @@ async fn a_plan_that_deletes_is_outdated_by_any_later_operation_on_its_stack() {
     let removal = save(&world, forma("a", 1)).await;
     let what = DestroySelector::Declared(world.request(forma("a", 2)).forma);
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    let (_, destroy) = world.control.formae().seal_destroy(&world.admin, destroy).await.sealed();
+    let (_, destroy) = world.control.formae.seal_destroy(&world.admin, destroy).await.sealed();
     world.apply(forma("b", 1)).await.unwrap();
     for text in [&removal, &destroy] {
         apply_saved(&world, text, true).await.unwrap();
@@ -120,17 +120,17 @@ async fn an_apply_without_changes_outdates_the_plans_that_do_more_than_create() 
     }
     let what = DestroySelector::Stack("a".to_owned());
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    stale.push(world.control.formae().seal_destroy(&world.admin, destroy).await.sealed().1);
+    stale.push(world.control.formae.seal_destroy(&world.admin, destroy).await.sealed().1);
     // The new resource comes first, which gives the others new positions.
     let mut inserting = forma("a", 3);
     inserting["Resources"].as_array_mut().unwrap().rotate_right(1);
     let creation = save(&world, inserting).await;
 
-    world.control.formae().plan(&world.admin, &world.request(forma("a", 2))).await.unwrap();
+    world.control.formae.plan(&world.admin, &world.request(forma("a", 2))).await.unwrap();
     for text in &stale {
         apply_saved(&world, text, true).await.unwrap();
     }
-    let applied = world.control.formae().apply(&world.admin, world.request(forma("a", 2))).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(forma("a", 2))).await.unwrap();
     assert_eq!(applied.operation, None);
     for text in &stale {
         assert_outdated(&world, text).await;
@@ -154,17 +154,17 @@ async fn an_apply_without_changes_outdates_no_plan_for_resources_that_it_leaves_
         selecting(json!({ "Only": ["a0"] })),
         selecting(json!({ "Exclude": ["a1"] })),
     ] {
-        assert_eq!(world.control.formae().apply(&world.admin, request).await.unwrap().operation, None);
+        assert_eq!(world.control.formae.apply(&world.admin, request).await.unwrap().operation, None);
         apply_saved(&world, &removal, true).await.unwrap();
     }
-    world.control.formae().apply(&world.admin, selecting(json!({ "Only": ["a1"] }))).await.unwrap();
+    world.control.formae.apply(&world.admin, selecting(json!({ "Only": ["a1"] }))).await.unwrap();
     assert_outdated(&world, &removal).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_empty_plan_file_outdates_a_review_once_it_is_applied() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let proposal = Proposal::Apply(world.request(forma("a", 1)));
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
@@ -178,7 +178,7 @@ async fn an_empty_plan_file_outdates_a_review_once_it_is_applied() {
 #[tokio::test(start_paused = true)]
 async fn a_saved_template_is_outdated_by_a_deploy_of_the_old_one() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    let formations = world.control.formations();
+    let formations = &world.control.formations;
     let template = |resources: Json| TemplateInput::Json(json!({ "resources": resources }));
     let creation = CreateFormation {
         project_id: None,
@@ -232,7 +232,7 @@ async fn the_dry_run_of_a_plan_file_finds_what_was_changed_since() {
 #[tokio::test(start_paused = true)]
 async fn the_dry_run_of_a_review_fails_as_its_run_would_and_changes_nothing() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let proposal = Proposal::Apply(world.request(valued(2, NEW)));
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
@@ -279,8 +279,8 @@ async fn the_outputs_of_a_failed_apply_are_not_looked_up() {
             "db1",
             How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
         );
-        let applied = world.control.formae().apply(&world.admin, world.request(forma)).await.unwrap();
-        world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+        let applied = world.control.formae.apply(&world.admin, world.request(forma)).await.unwrap();
+        world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     };
     fails(publishing(2, "db0")).await;
     assert_eq!(look_up(&world).await.unwrap().values, json!({ "name": "db0" }));
@@ -299,7 +299,7 @@ async fn the_outputs_of_a_failed_apply_are_not_looked_up() {
 #[tokio::test(start_paused = true)]
 async fn a_rule_judges_a_saved_template_by_the_objects_that_its_plan_saw() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    let formations = world.control.formations();
+    let formations = &world.control.formations;
     let template = |resources: Json| TemplateInput::Json(json!({ "resources": resources }));
     let target = json!({ "type": "target", "properties": { "namespace": "MEM", "config": {} } });
     let thing = json!({ "type": "MEM::Test::Thing", "target": "There", "properties": { "name": "x", "value": "old" } });
@@ -329,7 +329,7 @@ async fn a_rule_judges_a_saved_template_by_the_objects_that_its_plan_saw() {
     let stored = formations.saved_inputs(&world.admin, hash).await.unwrap();
     assert!(!stored.to_string().contains("precious"), "observations are encrypted");
 
-    world.control.rules().store(&world.admin, None, "keep", "keep precious".to_owned()).await.unwrap();
+    world.control.rules.store(&world.admin, None, "keep", "keep precious".to_owned()).await.unwrap();
     let refused =
         formations.apply_plan(&world.admin, hash, None, &RequestOptions::default()).await.unwrap_err();
     assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::RuleViolated));

@@ -25,12 +25,12 @@ impl World {
     }
 
     pub(crate) async fn shown_state(&self, label: &str) -> Json {
-        let entry = self.control.state().entries(&self.admin, None, Some(label)).await.unwrap().remove(0);
+        let entry = self.control.state.entries(&self.admin, None, Some(label)).await.unwrap().remove(0);
         json!({ "properties": entry.properties, "attributes": entry.attributes })
     }
 
     pub(crate) async fn plans_nothing(&self, declared: Json) -> bool {
-        self.control.formae().plan(&self.admin, &self.request(declared)).await.unwrap().plan.is_no_op()
+        self.control.formae.plan(&self.admin, &self.request(declared)).await.unwrap().plan.is_no_op()
     }
 }
 
@@ -57,7 +57,7 @@ async fn marking_conceals_a_value_in_its_users_and_in_the_history() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     let first = world.applying(with_value(TOKEN.into())).await;
     world.apply(with_value(secret(TOKEN))).await.unwrap();
-    let past = world.control.history().plan(&world.admin, &first).await.unwrap();
+    let past = world.control.history.plan(&world.admin, &first).await.unwrap();
     let shown = format!("{past:?}{}{}", world.shown_state("a0").await, world.shown_state("a1").await);
     assert!(!shown.contains(TOKEN), "{shown}");
     assert!(world.plans_nothing(with_value(secret(TOKEN))).await);
@@ -98,18 +98,18 @@ async fn discovery_conceals_the_secrets_of_retained_and_forgotten_objects() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
     world.apply(forma("a", 1)).await.unwrap();
 
-    let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
+    let found = world.control.discovery.discover(&world.admin, None, None).await.unwrap().found;
     assert_eq!(found.iter().map(|object| &object.properties["value"]).collect::<Vec<_>>(), [&mask(); 2]);
     assert!(!format!("{found:?}").contains(TOKEN), "{found:?}");
 }
 
 impl World {
     pub(crate) async fn applying(&self, declared: Json) -> OperationId {
-        let applied = self.control.formae().apply(&self.admin, self.request(declared)).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, self.request(declared)).await.unwrap();
         let operation = applied.operation.unwrap();
         self.succeeds(&operation).await;
         operation
@@ -125,7 +125,7 @@ impl World {
             simulate: false,
             options: RequestOptions::default(),
         };
-        let applied = self.control.formae().roll_back(&self.admin, &request).await.unwrap();
+        let applied = self.control.formae.roll_back(&self.admin, &request).await.unwrap();
         if let Some(operation) = &applied.operation {
             self.succeeds(operation).await;
         }

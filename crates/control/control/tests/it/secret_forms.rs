@@ -27,10 +27,10 @@ fn set_value(world: &World, value: &Json) {
 }
 
 async fn failure_of(world: &World, declared: Json) -> String {
-    let applied = world.control.formae().apply(&world.admin, world.request(declared)).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(declared)).await.unwrap();
     let operation = applied.operation.unwrap();
-    world.control.operations().wait(&operation).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &operation).await.unwrap();
+    world.control.operations.wait(&operation).await.unwrap();
+    let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
     record.failure.unwrap().message
 }
 
@@ -82,7 +82,7 @@ async fn a_secret_that_has_moved_in_its_list_stays_concealed_and_can_be_restored
 
     let mut request = world.request(declared);
     request.options.force = true;
-    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
 }
 
@@ -95,7 +95,7 @@ async fn discovery_recognises_the_secret_of_an_object_that_was_renamed_outside()
         if let Some(declared) = declared {
             world.apply(declared).await.unwrap();
         }
-        let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
+        let found = world.control.discovery.discover(&world.admin, None, None).await.unwrap().found;
         assert_eq!(found[0].properties["value"], mask());
         assert!(!format!("{found:?}").contains(TOKEN), "{found:?}");
     }

@@ -28,14 +28,14 @@ impl World {
     }
 
     async fn run_request(&self, request: ApplyForma) {
-        let applied = self.control.formae().apply(&self.admin, request).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, request).await.unwrap();
         self.succeeds(&applied.operation.unwrap()).await;
     }
 
     async fn take_over(&self, environment: &str, user: &str) {
         let mut request = self.request_in(environment, user);
         request.options.take_over = true;
-        if let Some(operation) = self.control.formae().apply(&self.admin, request).await.unwrap().operation {
+        if let Some(operation) = self.control.formae.apply(&self.admin, request).await.unwrap().operation {
             self.succeeds(&operation).await;
         }
     }
@@ -45,7 +45,7 @@ impl World {
         let environment = Some(EnvironmentName::new(environment).unwrap());
         let options = RequestOptions { environment, take_over, ..RequestOptions::default() };
         let request = DestroyForma { project_id: None, what, simulate: false, options };
-        self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
+        self.succeeds(&self.control.formae.destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
     }
 }
@@ -76,7 +76,7 @@ async fn an_apply_with_the_same_settings_accepts_a_target_that_was_taken_over() 
     let world = World::with(Cloud::default(), json!({})).await;
     world.run_request(world.request_in("prod", "first")).await;
     world.take_over("dev", "second").await;
-    world.control.formae().apply(&world.admin, world.request_in("prod", "second")).await.unwrap();
+    world.control.formae.apply(&world.admin, world.request_in("prod", "second")).await.unwrap();
     world.destroy_in("prod", false).await.unwrap();
 }
 
@@ -94,7 +94,7 @@ async fn a_new_scope_is_accepted_by_each_environment_and_a_new_user_needs_no_con
     switch_to("two");
     world.take_over("dev", "second").await;
     assert_displaced(world.destroy_in("prod", false).await, "a-prod/a-prod0");
-    let applied = world.control.formae().apply(&world.admin, world.request_in("prod", "second")).await;
+    let applied = world.control.formae.apply(&world.admin, world.request_in("prod", "second")).await;
     assert_displaced(applied, "a-prod/a-prod0");
     // A forma need not declare the target to accept its place.
     let mut declared = as_user("prod", "second");
@@ -102,7 +102,7 @@ async fn a_new_scope_is_accepted_by_each_environment_and_a_new_user_needs_no_con
     let mut request = world.request(declared);
     request.options = world.request_in("prod", "second").options;
     request.options.take_over = true;
-    world.control.formae().apply(&world.admin, request).await.unwrap();
+    world.control.formae.apply(&world.admin, request).await.unwrap();
     world.destroy_in("prod", false).await.unwrap();
 }
 
@@ -127,7 +127,7 @@ async fn a_target_of_another_environment_is_used_freely_and_changed_only_by_a_ta
     world.run_request(world.request_in("dev", "prod")).await;
 
     let mut request = world.request_in("dev", "dev");
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let previewed = formae.plan(&world.admin, &request).await.unwrap_err();
     let refused = formae.apply(&world.admin, request.clone()).await.unwrap_err();
     assert_eq!(previewed.diagnostics, refused.diagnostics);
@@ -152,7 +152,7 @@ async fn a_target_of_another_environment_is_used_freely_and_changed_only_by_a_ta
 async fn a_saved_plan_changes_no_target_that_another_environment_has_come_to_use() {
     let world = World::with(Cloud::default(), json!({})).await;
     world.run_request(world.request_in("dev", "first")).await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let mut request = world.request_in("dev", "dev");
     let (_, unaware) = formae.seal_plan(&world.admin, &request).await.sealed();
     world.run_request(world.request_in("prod", "first")).await;
@@ -183,7 +183,7 @@ async fn a_takeover_without_changes_stores_its_place_and_the_displaced_resources
         let mut takeover = world.request_in("dev", "user");
         takeover.options.take_over = true;
         store.fail_at(store.writes() + failing_write, Fault::FailBefore);
-        drop(world.control.formae().apply(&world.admin, takeover).await);
+        drop(world.control.formae.apply(&world.admin, takeover).await);
 
         // Either the target still has its old place, or prod's resources are known to be there.
         let refused = world.destroy_in("prod", false).await.unwrap_err();

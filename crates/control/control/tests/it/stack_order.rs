@@ -52,12 +52,12 @@ fn estate(world: &World, port: &str, app: &str) -> ApplyForma {
 
 async fn end(world: &World, applied: AppliedForma) -> OperationStatus {
     let operation = applied.operation.unwrap();
-    world.control.operations().wait(&operation).await.unwrap();
-    world.control.operations().record(&world.admin, &operation).await.unwrap().status
+    world.control.operations.wait(&operation).await.unwrap();
+    world.control.operations.record(&world.admin, &operation).await.unwrap().status
 }
 
 async fn run(world: &World, request: ApplyForma) -> OperationStatus {
-    end(world, world.control.formae().apply(&world.admin, request).await.unwrap()).await
+    end(world, world.control.formae.apply(&world.admin, request).await.unwrap()).await
 }
 
 async fn applied_estate() -> World {
@@ -87,23 +87,23 @@ async fn port(world: &World) -> Result<Json, ControlError> {
         arguments: Secret::new(json!(["port"])),
         take_over: false,
     };
-    Ok(world.control.lookups().read(&world.admin, &request).await?.values["port"].clone())
+    Ok(world.control.lookups.read(&world.admin, &request).await?.values["port"].clone())
 }
 
 async fn apply_file(world: &World, caller: &Principal, text: String) -> Result<AppliedForma, ControlError> {
     let saved = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    world.control.formae().apply_plan_file(caller, saved).await
+    world.control.formae.apply_plan_file(caller, saved).await
 }
 
 async fn saved(world: &World, request: &ApplyForma) -> String {
-    world.control.formae().seal_plan(&world.admin, request).await.sealed().1
+    world.control.formae.seal_plan(&world.admin, request).await.sealed().1
 }
 
 async fn destroy_all(world: &World) -> OperationStatus {
     let what = DestroySelector::Found("label:*0".to_owned());
     let request =
         DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-    end(world, world.control.formae().destroy(&world.admin, &request).await.unwrap()).await
+    end(world, world.control.formae.destroy(&world.admin, &request).await.unwrap()).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -122,7 +122,7 @@ async fn the_stacks_beside_a_failed_one_finish_and_the_next_plan_has_only_that_o
     assert_eq!(run(&world, estate(&world, "2", "v1")).await, OperationStatus::Failed);
     assert_eq!(value_of(&world, "web0"), "v1:2");
     assert_eq!(port(&world).await.unwrap(), "2");
-    let planned = world.control.formae().plan(&world.admin, &estate(&world, "2", "v1")).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &estate(&world, "2", "v1")).await.unwrap();
     assert_eq!(planned.plan.stacks.iter().map(|stack| &*stack.key.name).collect::<Vec<_>>(), ["app"]);
 }
 
@@ -131,7 +131,7 @@ async fn an_unchanged_stack_needs_only_the_right_to_plan_it() {
     let world = applied_estate().await;
     let rights = [allow("stacks:*", "stack:app"), allow("stacks:PlanStack", "stack:*")];
     let owner = world.caller("owner", &rights);
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     end(&world, formae.apply(&owner, estate(&world, "1", "v2")).await.unwrap()).await;
     assert_eq!(value_of(&world, "app0"), "v2:1");
     assert!(formae.apply(&owner, estate(&world, "1", "v2")).await.unwrap().operation.is_none());
@@ -186,7 +186,7 @@ async fn a_saved_plan_is_not_outdated_by_the_output_that_it_changes_itself() {
 async fn an_apply_without_any_change_outdates_an_older_saved_plan() {
     let world = applied_estate().await;
     let text = saved(&world, &estate(&world, "1", "v2")).await;
-    world.control.formae().apply(&world.admin, estate(&world, "1", "v1")).await.unwrap();
+    world.control.formae.apply(&world.admin, estate(&world, "1", "v1")).await.unwrap();
     assert_eq!(apply_file(&world, &world.admin, text).await.unwrap_err().code, ErrorCode::PlanOutdated);
 }
 
@@ -204,7 +204,7 @@ async fn a_destroy_follows_a_dependency_that_was_declared_for_unchanged_stacks()
     let world = World::with(Cloud::default(), site("base")).await;
     world.apply(site("top")).await.unwrap();
     let request = merged(&world, vec![(site("base"), &[][..]), (site("top"), &["base"][..])]);
-    assert!(world.control.formae().apply(&world.admin, request).await.unwrap().operation.is_none());
+    assert!(world.control.formae.apply(&world.admin, request).await.unwrap().operation.is_none());
     refuse(&world, Operation::Delete, "top0");
     assert_eq!(destroy_all(&world).await, OperationStatus::Failed);
     assert_eq!(world.provider.names(), ["base0", "top0"]);

@@ -40,22 +40,22 @@ impl World {
     }
 
     async fn moved(&self, request: MoveResource) -> Outcome {
-        self.finished(self.control.state().move_resource(&self.admin, &request).await).await
+        self.finished(self.control.state.move_resource(&self.admin, &request).await).await
     }
 
     async fn applied_from(&self, options: RequestOptions, mode: Mode, forma: Json) -> Outcome {
         let request =
             ApplyForma { options: RequestOptions { cascade: true, ..options }, mode, ..self.request(forma) };
-        self.finished(self.control.formae().apply(&self.admin, request).await).await
+        self.finished(self.control.formae.apply(&self.admin, request).await).await
     }
 
     async fn addresses(&self) -> Vec<String> {
-        let entries = self.control.state().entries(&self.admin, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect()
     }
 
     async fn outputs(&self) -> Json {
-        let stacks = self.control.state().outputs(&self.admin, None).await.unwrap();
+        let stacks = self.control.state.outputs(&self.admin, None).await.unwrap();
         stacks.into_iter().map(|outputs| (outputs.stack, json!(outputs.values))).collect()
     }
 
@@ -87,7 +87,7 @@ async fn a_moved_resource_keeps_its_object_safeguard_referrers_and_outputs() {
     declared["Resources"][0]["Label"] = json!("db");
     declared["Resources"][1]["Properties"]["uses"] = name_of("b", "db");
     declared["Outputs"]["first"] = name_of("b", "db");
-    let planned = world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(declared)).await.unwrap();
     assert!(!planned.changes_anything(), "{:?} {:?}", planned.changes, planned.settings);
 }
 
@@ -109,7 +109,7 @@ async fn a_stack_that_loses_its_last_resource_is_removed_and_its_outputs_go_alon
 async fn a_move_needs_a_source_a_free_destination_and_the_approved_plan() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     let other = MoveResource { simulate: true, ..moving("a0", "other") };
-    let other = world.control.state().move_resource(&world.admin, &other).await.unwrap().planned.hash;
+    let other = world.control.state.move_resource(&world.admin, &other).await.unwrap().planned.hash;
     for (request, code, text) in [
         (moving("a9", "new"), ErrorCode::ValidationFailed, "There is no resource `a9`"),
         (moving("a0", "a1"), ErrorCode::NameConflict, "`a/MEM::Test::Thing/a1` is already in the state"),
@@ -131,7 +131,7 @@ async fn a_move_needs_a_source_a_free_destination_and_the_approved_plan() {
 async fn nothing_moves_into_or_out_of_a_stack_while_an_operation_runs_on_it() {
     let world = World::with(Cloud { rate: 1, ..Cloud::default() }, forma("a", 1)).await;
     world.apply(forma("b", 1)).await.unwrap();
-    let running = world.control.formae().apply(&world.admin, world.request(forma("b", 20))).await;
+    let running = world.control.formae.apply(&world.admin, world.request(forma("b", 20))).await;
     for request in [moving("a0", "b/"), moving("b0", "a/")] {
         assert_eq!(world.moved(request).await.unwrap_err().code, ErrorCode::OperationInProgress);
     }
@@ -144,8 +144,8 @@ async fn a_resource_whose_create_has_an_unknown_outcome_does_not_move() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
     let declared = forma("a", 2);
     world.provider.next(formwork_plugin::Operation::Create, "a1", formwork_scripted_plugin::How::Hang);
-    let applied = world.control.formae().apply(&world.admin, world.request(declared)).await.unwrap();
-    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(declared)).await.unwrap();
+    world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(world.moved(moving("a1", "new")).await.unwrap_err().code, ErrorCode::OutcomeUnknown);
     world.moved(moving("a0", "new")).await.unwrap();
 }
@@ -163,7 +163,7 @@ async fn the_state_of_another_project_is_edited_only_with_take_over() {
     let forget = async |options| {
         let resources = vec!["new".to_owned()];
         let request = ForgetResources { project_id: None, resources, simulate: false, options };
-        world.finished(world.control.state().forget_resources(&world.admin, &request).await).await
+        world.finished(world.control.state.forget_resources(&world.admin, &request).await).await
     };
     assert_foreign(forget(from("one", false)).await);
     forget(from("one", true)).await.unwrap();
@@ -191,7 +191,7 @@ async fn a_destroy_cascades_into_another_project_only_with_take_over() {
             simulate: false,
             options: RequestOptions { cascade: true, ..options },
         };
-        world.finished(world.control.formae().destroy(&world.admin, &request).await).await
+        world.finished(world.control.formae.destroy(&world.admin, &request).await).await
     };
     assert_foreign(destroy(from("one", false)).await);
     destroy(from("one", true)).await.unwrap();
@@ -216,13 +216,13 @@ async fn a_plan_file_is_outdated_once_another_project_has_taken_its_stack_over()
     let world = World::of_two_projects().await;
     let file = async |options| {
         let request = ApplyForma { options, ..world.request(forma("a", 3)) };
-        let text = world.control.formae().seal_plan(&world.admin, &request).await.sealed().1;
+        let text = world.control.formae.seal_plan(&world.admin, &request).await.sealed().1;
         ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() }
     };
     let of_one = file(from("one", false)).await;
     let without_id = file(RequestOptions::default()).await;
     world.applied_from(from("two", true), Mode::Reconcile, forma("a", 2)).await.unwrap();
-    let error = world.control.formae().apply_plan_file(&world.admin, of_one).await.unwrap_err();
+    let error = world.control.formae.apply_plan_file(&world.admin, of_one).await.unwrap_err();
     assert!(error.code == ErrorCode::PlanOutdated && error.message.contains("taken over"), "{error:?}");
-    world.finished(world.control.formae().apply_plan_file(&world.admin, without_id).await).await.unwrap();
+    world.finished(world.control.formae.apply_plan_file(&world.admin, without_id).await).await.unwrap();
 }

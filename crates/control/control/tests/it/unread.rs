@@ -11,20 +11,15 @@ use serde_json::json;
 impl World {
     /// Whether applying a forma starts an operation that fails.
     async fn fails_to_apply(&self, forma: &Json) -> bool {
-        let applied = self.control.formae().apply(&self.admin, self.request(forma.clone())).await.unwrap();
+        let applied = self.control.formae.apply(&self.admin, self.request(forma.clone())).await.unwrap();
         let Some(operation) = applied.operation else { return false };
-        self.control.operations().wait(&operation).await.unwrap();
-        self.control.operations().record(&self.admin, &operation).await.unwrap().status
+        self.control.operations.wait(&operation).await.unwrap();
+        self.control.operations.record(&self.admin, &operation).await.unwrap().status
             == OperationStatus::Failed
     }
 
     async fn plans_a_change(&self, forma: &Json) -> bool {
-        self.control
-            .formae()
-            .plan(&self.admin, &self.request(forma.clone()))
-            .await
-            .unwrap()
-            .changes_anything()
+        self.control.formae.plan(&self.admin, &self.request(forma.clone())).await.unwrap().changes_anything()
     }
 
     fn deny_next_read(&self, label: &str) {
@@ -60,7 +55,7 @@ async fn auto_reconcile_restores_the_readable_objects_and_never_calls_the_others
     let mut declared = forma("a", 2);
     declared["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 60 }]);
     let world = World::with(Cloud::default(), declared).await;
-    let reconcile = || world.control.stack_policies().reconcile(&world.admin, None, "a");
+    let reconcile = || world.control.stack_policies.reconcile(&world.admin, None, "a");
     world.deny_next_read("a1");
     assert_eq!(reconcile().await.unwrap_err().diagnostics[0].code, ErrorCode::UnreadableResource);
 
@@ -75,11 +70,11 @@ async fn the_resources_of_a_reaped_target_count_as_unread() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     world.refusing(DOWN, 25).await;
     world.cloud().calls = 0;
-    let drift = world.control.drift_reports().stack(&world.admin, None, "a").await.unwrap();
+    let drift = world.control.drift_reports.stack(&world.admin, None, "a").await.unwrap();
     assert!(drift.is_incomplete() && !drift.has_drifted());
     assert!(matches!(&drift.resources[1].found, DriftFound::Unreadable(why) if why.contains("reaped")));
     assert_eq!(world.sync().await.failed, 2);
-    let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap();
+    let found = world.control.discovery.discover(&world.admin, None, None).await.unwrap();
     assert_eq!(found.left_out[0].1.failure.code, "TARGET_REAPED");
     assert_eq!(world.cloud().calls, 0);
 }

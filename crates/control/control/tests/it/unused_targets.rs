@@ -28,7 +28,7 @@ fn with_second_target(host: &Json) -> Json {
 }
 
 async fn warnings(world: &World, declared: Json) -> Vec<String> {
-    let planned = world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(declared)).await.unwrap();
     assert!(planned.refusals.is_empty(), "{:?}", planned.refusals);
     let failed =
         planned.warnings.iter().filter(|warning| warning.precise_code == Some(ErrorCode::CheckFailed));

@@ -44,7 +44,7 @@ async fn looking_up(world: &World, value: Option<&str>) -> Json {
         arguments: Secret::new(json!(["port"])),
         take_over: false,
     };
-    let lookup = world.control.lookups().read(&world.admin, &request).await.unwrap();
+    let lookup = world.control.lookups.read(&world.admin, &request).await.unwrap();
     let mut declared = application("app", value.map_or_else(|| lookup.values["port"].clone(), Json::from));
     declared["Lookups"] = json!([lookup]);
     declared
@@ -69,12 +69,12 @@ fn users(planned: &PlannedForma) -> Vec<String> {
 }
 
 async fn plan(world: &World, declared: Json) -> PlannedForma {
-    world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap()
+    world.control.formae.plan(&world.admin, &world.request(declared)).await.unwrap()
 }
 
 async fn behind(world: &World) -> Vec<String> {
     let mut all = Vec::new();
-    for stack in world.control.drift_reports().project(&world.admin, None).await.unwrap().stacks {
+    for stack in world.control.drift_reports.project(&world.admin, None).await.unwrap().stacks {
         for upstream in &stack.behind {
             assert!(stack.has_drifted());
             all.push(format!("{} < {} {:?}", stack.stack, upstream.name.as_ref().unwrap(), upstream.values));
@@ -128,12 +128,12 @@ async fn a_patch_and_a_destroy_name_their_users_too() {
     let world = World::with(Cloud::default(), database("5432", "north")).await;
     world.apply(looking_up(&world, None).await).await.unwrap();
     let patch = ApplyForma { mode: Mode::Patch, ..world.request(application("db", "6432".into())) };
-    let planned = world.control.formae().plan(&world.admin, &patch).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &patch).await.unwrap();
     assert_eq!(users(&planned), [r#"app: changed {"port"}"#]);
 
     let what = DestroySelector::Stack("db".to_owned());
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    let planned = world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned;
+    let planned = world.control.formae.destroy(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!(users(&planned), ["app: removed {}"]);
 }
 
@@ -142,10 +142,10 @@ async fn a_stack_is_behind_until_it_is_applied() {
     let world = estate().await;
     world.apply(database("6432", "north")).await.unwrap();
     assert_eq!(behind(&world).await, [r#"app < db {"port"}"#, r#"web < db {"db0.value"}"#]);
-    let stacks = world.control.overview().stacks(&world.admin, None).await.unwrap();
+    let stacks = world.control.overview.stacks(&world.admin, None).await.unwrap();
     let shown: Vec<_> = stacks.iter().map(|stack| (stack.name.as_str(), stack.behind.len())).collect();
     assert_eq!(shown, [("app", 1), ("db", 0), ("web", 1)]);
-    let hidden = world.control.overview().stacks(&owner_of(&world, "app"), None).await.unwrap();
+    let hidden = world.control.overview.stacks(&owner_of(&world, "app"), None).await.unwrap();
     assert!(hidden[0].behind[0].name.is_none() && hidden[0].behind[0].values.is_empty());
 
     world.apply(looking_up(&world, None).await).await.unwrap();
@@ -162,7 +162,7 @@ async fn an_apply_without_changes_catches_up_and_a_plan_does_not() {
     assert!(!plan(&world, unchanged.clone()).await.changes_anything());
     assert_eq!(behind(&world).await, [r#"app < db {"port"}"#]);
 
-    let applied = world.control.formae().apply(&world.admin, world.request(unchanged)).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(unchanged)).await.unwrap();
     assert!(applied.operation.is_none());
     assert_eq!(behind(&world).await, NOBODY);
 }
@@ -178,9 +178,9 @@ async fn a_stack_whose_apply_has_failed_is_still_behind() {
         How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
     );
     let request = world.request(looking_up(&world, None).await);
-    let operation = world.control.formae().apply(&world.admin, request).await.unwrap().operation.unwrap();
-    world.control.operations().wait(&operation).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &operation).await.unwrap();
+    let operation = world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap();
+    world.control.operations.wait(&operation).await.unwrap();
+    let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
     assert_eq!(record.status, OperationStatus::Failed);
     assert_eq!(behind(&world).await, [r#"app < db {"port"}"#]);
 
@@ -203,7 +203,7 @@ async fn a_review_hides_the_users_that_its_reader_may_not_know() {
         let warning = json!({ "precise_code": "outputs-in-use", "message": planned.warnings[0].message });
         json!({ "plan": { "users": users, "warnings": [warning] } })
     };
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let id = reviews.submit(&world.admin, submission, render).await.unwrap().id;
     for (reader, is_named) in [(world.admin.clone(), true), (owner_of(&world, "db"), false)] {
         let plan = reviews.get(&reader, &id).await.unwrap().plan.unwrap().to_string();
@@ -222,10 +222,10 @@ async fn an_output_whose_apply_has_failed_does_not_count_as_unchanged() {
         "db0",
         How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
     );
-    let applied = world.control.formae().apply(&world.admin, world.request(edited)).await.unwrap();
-    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(edited)).await.unwrap();
+    world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(behind(&world).await, [r#"app < db {"port"}"#]);
-    let stacks = world.control.overview().stacks(&world.admin, None).await.unwrap();
+    let stacks = world.control.overview.stacks(&world.admin, None).await.unwrap();
     assert!(stacks[0].behind[0].is_uncertain);
 
     world.apply(database("5432", "north")).await.unwrap();

@@ -178,7 +178,7 @@ pub(crate) async fn open_over(
         trace: None,
         via: formwork_control::Via::default(),
     };
-    let project = control.projects().create(&admin, name).await.expect("it is made").id;
+    let project = control.projects.create(&admin, name).await.expect("it is made").id;
     admin.default_project = Some(project.clone());
     (control, admin, project)
 }
@@ -254,8 +254,7 @@ impl World {
     }
 
     pub(crate) async fn apply(&self, forma: Json) -> Result<(), ControlError> {
-        if let Some(operation) =
-            self.control.formae().apply(&self.admin, self.request(forma)).await?.operation
+        if let Some(operation) = self.control.formae.apply(&self.admin, self.request(forma)).await?.operation
         {
             self.succeeds(&operation).await;
         }
@@ -264,8 +263,8 @@ impl World {
 
     /// Waits for an operation, asserts that it succeeded, and returns its actor.
     pub(crate) async fn succeeds(&self, operation: &OperationId) -> String {
-        self.control.operations().wait(operation).await.expect("it ends");
-        let record = self.control.operations().record(&self.admin, operation).await.expect("it is kept");
+        self.control.operations.wait(operation).await.expect("it ends");
+        let record = self.control.operations.record(&self.admin, operation).await.expect("it is kept");
         assert_eq!(record.status, OperationStatus::Succeeded, "{:?}", record.failure);
         record.actor.to_string()
     }
@@ -275,7 +274,7 @@ impl World {
         let name = formwork_platform::records::new_id("approver");
         let user = self
             .control
-            .users()
+            .users
             .create_service_account(&self.admin, name, Role::Admin)
             .await
             .expect("it is created");
@@ -285,6 +284,6 @@ impl World {
     }
 
     pub(crate) async fn sync(&self) -> Synchronized {
-        self.control.sync().synchronize(&self.admin, &Synchronize::default()).await.expect("it looks")
+        self.control.sync.synchronize(&self.admin, &Synchronize::default()).await.expect("it looks")
     }
 }

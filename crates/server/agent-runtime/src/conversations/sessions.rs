@@ -202,7 +202,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("`session_id` must be the id in the path"));
     }
     body.entry("project_id").or_insert_with(|| json!(session.project));
-    let made = runtime.control.resources().create(&caller.principal, &"message".into(), body.into()).await?;
+    let made = runtime.control.resources.create(&caller.principal, &"message".into(), body.into()).await?;
     let mut shown = made.shown;
     let Session { auto_generate, message_delay_seconds: Whole(delay), .. } = session.properties()?;
     // `existed` means that the idempotency key was seen before, so no second reply is started.

@@ -186,7 +186,7 @@ impl Egress {
     pub async fn open(&self, request: Outbound) -> Result<Arriving> {
         // After a rotation of the instance key, this process cannot store results and its successor repeats the work.
         // Sending the request would duplicate its effect.
-        if matches!(self.control.instance().probe_store().await, Ok(false)) {
+        if matches!(self.control.instance.probe_store().await, Ok(false)) {
             return Err(Error::wire(
                 ErrorCode::ShuttingDown,
                 "The instance key was rotated, so the request was not sent.",

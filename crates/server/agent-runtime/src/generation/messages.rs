@@ -153,7 +153,7 @@ impl Reader<'_> {
                     (None, Some(id)) => {
                         // The file must be in this project. The download checks the caller's permission.
                         self.runtime.get(self.project, "file", id).await?;
-                        let resources = self.runtime.control.resources();
+                        let resources = &self.runtime.control.resources;
                         Image::from_bytes(&resources.download_file(&self.caller.principal, id).await?.bytes)
                     }
                     _ => Err("needs either its data or URL, or a `file_id`"),
@@ -184,7 +184,7 @@ impl Reader<'_> {
                 // The document must be in this project. The second read checks the caller's permission.
                 runtime.get(project, "document", &id).await?;
                 let document =
-                    runtime.control.resources().get(&caller.principal, &"document".into(), &id).await?;
+                    runtime.control.resources.get(&caller.principal, &"document".into(), &id).await?;
                 let text = document["content"].as_str().map(str::to_owned);
                 text.ok_or_else(|| {
                     Error::invalid(format!("The document '{id}' has no text that can be shown"))

@@ -59,7 +59,7 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let id = call.id(0);
     let page = runtime
         .control
-        .resources()
+        .resources
         .list_related(principal, &"trace".into(), id, action, listed, (limit, offset))
         .await?;
     let trace = runtime.named(&caller, "trace", id).await?;

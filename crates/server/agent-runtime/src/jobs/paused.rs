@@ -65,7 +65,7 @@ async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let mut paused = Vec::new();
     if caller.principal.is_admin() {
-        paused.extend(runtime.control.restored_work().paused().await?.iter().map(summary));
+        paused.extend(runtime.control.restored_work.paused().await?.iter().map(summary));
     }
     Ok(Reply::Json(200, json!({ "paused": paused })))
 }
@@ -106,7 +106,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut resumed = Vec::new();
     if ids.as_ref().is_none_or(|ids| !ids.is_empty()) {
         let work =
-            runtime.control.restored_work().decide(&caller.principal, RestoreDecision::Resume, ids).await?;
+            runtime.control.restored_work.decide(&caller.principal, RestoreDecision::Resume, ids).await?;
         resumed.extend(work.iter().map(summary));
         runtime.wake.notify_one();
     }
@@ -133,7 +133,6 @@ async fn discard(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if ids.is_some() == all.unwrap_or(false) {
         return Err(Error::invalid("Give either `ids` or `all`."));
     }
-    let work =
-        runtime.control.restored_work().decide(&caller.principal, RestoreDecision::Discard, ids).await?;
+    let work = runtime.control.restored_work.decide(&caller.principal, RestoreDecision::Discard, ids).await?;
     Ok(Reply::Json(200, json!({ "discarded": work.iter().map(summary).collect::<Json>() })))
 }

@@ -187,7 +187,7 @@ pub async fn send_due_deliveries(runtime: &Runtime) {
     const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
     // Nobody else waits for the notification in such a process, so it is still there.
     let has_queued =
-        runtime.control.notifier().has_queued() || formwork_platform::work::has_queued_deliveries();
+        runtime.control.notifier.has_queued() || formwork_platform::work::has_queued_deliveries();
     if runtime.wake.notified().now_or_never().is_none() && !has_queued {
         return;
     }

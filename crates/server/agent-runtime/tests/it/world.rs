@@ -85,7 +85,7 @@ impl World {
         let options = ControlOptions { limits: formwork_formation::Limits::default(), engine };
         let control = Control::open(store.clone(), key.clone(), Arc::new(SystemClock), options).await;
         let control = control.expect("it opens");
-        control.tokens().admin_token(&Secret::new(ADMIN.to_owned()), "here").await.expect("registered");
+        control.tokens.admin_token(&Secret::new(ADMIN.to_owned()), "here").await.expect("registered");
         let mut set = BTreeMap::from([("TOOL_EGRESS_ALLOWED_HOSTS".to_owned(), provider.address())]);
         set.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
         let runtime = Runtime::new(RuntimeParts {

@@ -109,7 +109,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found =
-        app.control.audit_log().entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+        app.control.audit_log.entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::audit_entry)
 }
 
@@ -127,7 +127,7 @@ async fn events(State(app): State<App>, Caller(principal): Caller, query: Query)
         before: query.number(BEFORE.name)?,
     };
     let limit = query.slice()?.limit;
-    let found = app.control.audit_log().events(&principal, project.as_ref(), &filter, limit).await?;
+    let found = app.control.audit_log.events(&principal, project.as_ref(), &filter, limit).await?;
     let mut view = wire::AuditEvents::default();
     view.data = found.items.into_iter().map(event_view).collect();
     view.next = found.next;
@@ -153,7 +153,7 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
 /// `GET /audit-log`: a page of entries, with SOAT's filters and field names.
 async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let log = app.control.audit_log();
+    let log = &app.control.audit_log;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let mut found = Vec::new();
     let mut total = 0;

@@ -104,9 +104,9 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     };
     // Only the history can filter by time, stack or resource.
     let found = if FILTERS.iter().any(|parameter| query.text(parameter.name).is_some()) {
-        app.control.history().commands(&principal, &asked, &filter(&query)?, most).await?
+        app.control.history.commands(&principal, &asked, &filter(&query)?, most).await?
     } else {
-        app.control.operations().commands(&principal, &asked, most).await?
+        app.control.operations.commands(&principal, &asked, most).await?
     };
     statuses(&app, &principal, &found.commands, found.more).await
 }
@@ -123,7 +123,7 @@ fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let command = app.control.operations().command(&principal, &id.into()).await?;
+    let command = app.control.operations.command(&principal, &id.into()).await?;
     statuses(&app, &principal, &[command], false).await
 }
 
@@ -132,7 +132,7 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
     let commands = found.iter().map(views::command).collect();
     let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
     let records: Vec<_> = found.iter().map(|command| &command.record).collect();
-    let provenances = app.control.history().provenances(principal, &records).await?;
+    let provenances = app.control.history.provenances(principal, &records).await?;
     for (at, (command, about)) in found.iter().zip(provenances).enumerate() {
         let mut details = wire::CommandDetails::default();
         details.state_edit = command.state_edit.map(str::to_owned);
@@ -155,7 +155,7 @@ async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Requ
             return Err(ApiFailure::validation("Pass either `command_id` or `query`, not both"));
         }
     };
-    let canceled = app.control.operations().cancel_commands(&principal, &which, body.force).await?;
+    let canceled = app.control.operations.cancel_commands(&principal, &which, body.force).await?;
     let command_ids = canceled.iter().map(ToString::to_string).collect();
     json(StatusCode::ACCEPTED, &wire::CanceledCommands { command_ids, forced: body.force })
 }

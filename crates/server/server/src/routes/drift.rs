@@ -80,7 +80,7 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
 
 /// Reports a formation's drift.
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let drift = app.control.drift_reports().formation(&principal, &id.into()).await?;
+    let drift = app.control.drift_reports.formation(&principal, &id.into()).await?;
     json(StatusCode::OK, &view(drift))
 }
 
@@ -91,7 +91,7 @@ async fn show_stack(
     query: Query,
 ) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.drift_reports().stack(&principal, project.as_ref(), &stack).await?;
+    let drift = app.control.drift_reports.stack(&principal, project.as_ref(), &stack).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
@@ -104,11 +104,11 @@ async fn show_declared(
     let reader = BodyReader::in_project(control::Gate::PlanForma, app.options.forma_body);
     let body: wire::CheckDrift = reader.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(&principal, named.as_ref())?;
+    let project = app.control.projects.named(&principal, named.as_ref())?;
     let forma = body.forma.map(|source| forma(source, None, &project)).transpose()?;
     let drift = app
         .control
-        .drift_reports()
+        .drift_reports
         .declared_stack(&principal, named.as_ref(), &stack, forma.as_deref())
         .await?;
     json(StatusCode::OK, &stack_view(drift))
@@ -116,7 +116,7 @@ async fn show_declared(
 
 async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.drift_reports().project(&principal, project.as_ref()).await?;
+    let drift = app.control.drift_reports.project(&principal, project.as_ref()).await?;
     let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);
     let is_incomplete = is_unread || !drift.busy.is_empty();
     // A stack that could not be read completely counts as drifted. A busy one only makes the report incomplete.

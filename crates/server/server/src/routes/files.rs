@@ -95,13 +95,13 @@ async fn upload_base64(State(app): State<App>, Caller(principal): Caller, reques
     let reader = BodyReader::in_project(Gate::UploadFile, MOST_BODY);
     let members = reader.read_fields(&app, &principal, request, &FIELDS, &["content"]).await?;
     let control = app.control.clone();
-    let made = detached(async move { control.resources().upload_file(&principal, members).await }).await?;
+    let made = detached(async move { control.resources.upload_file(&principal, members).await }).await?;
     json(StatusCode::CREATED, &made)
 }
 
 /// Serves the file as an attachment, so that a browser saves it and never runs it.
 async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let file = app.control.resources().download_file(&principal, &id).await?;
+    let file = app.control.resources.download_file(&principal, &id).await?;
     let mut headers = HeaderMap::new();
     // A stored media type that is not of the form `type/subtype` is not sent.
     let is_type =
@@ -123,7 +123,7 @@ fn in_header(character: char) -> char {
 }
 
 async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let file = app.control.resources().download_file(&principal, &id).await?;
+    let file = app.control.resources.download_file(&principal, &id).await?;
     let downloaded = json!({
         "content": BASE64_STANDARD.encode(&file.bytes),
         "size": file.bytes.len(),

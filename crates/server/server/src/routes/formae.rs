@@ -234,7 +234,7 @@ pub(super) async fn run(
             (true, false, None) => apply(&app, principal, body, options).await,
             (false, true, None) if body.simulate && query.flag(AS_SAVED.name, false)? => {
                 let text = body.plan.unwrap_or_default();
-                answer(None, app.control.formae().show_plan_file(&principal, &text).await?, None)
+                answer(None, app.control.formae.show_plan_file(&principal, &text).await?, None)
             }
             (false, true, None) => apply_plan(&app, principal, body, options).await,
             _ => Err(ApiFailure::validation("Apply requires exactly one of `forma` and `plan`")),
@@ -259,7 +259,7 @@ async fn planned_outputs(
     if !request.forma.is_merged() {
         return Err(misuse());
     }
-    let planned = app.control.formae().plan_outputs(principal, &request).await?;
+    let planned = app.control.formae.plan_outputs(principal, &request).await?;
     let mut view = wire::PlannedOutputs::default();
     view.outputs = planned.outputs;
     for (stack, labels) in planned.changed_resources {
@@ -280,7 +280,7 @@ pub(super) fn apply_request(
     options: RequestOptions,
 ) -> Result<control::ApplyForma, ApiFailure> {
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(principal, named.as_ref())?;
+    let project = app.control.projects.named(principal, named.as_ref())?;
     let mode = body.mode.ok_or_else(|| ApiFailure::validation("`mode` is needed: `reconcile` or `patch`"))?;
     Ok(control::ApplyForma {
         project_id: named,
@@ -314,17 +314,17 @@ async fn apply(
     let apply = apply_request(app, &principal, body, options)?;
     match wanted {
         (true, true) => {
-            let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
+            let (planned, text) = app.control.formae.seal_plan(&principal, &apply).await?;
             previewed(app, planned, text).await
         }
         (true, false) => {
-            let planned = app.control.formae().plan(&principal, &apply).await?;
+            let planned = app.control.formae.plan(&principal, &apply).await?;
             previewed(app, planned, None).await
         }
         (false, true) => Err(ApiFailure::validation("`plan_out` requires `simulate`")),
         (false, false) => {
             let control = app.control.clone();
-            applied(detached(async move { control.formae().apply(&principal, apply).await }).await?)
+            applied(detached(async move { control.formae.apply(&principal, apply).await }).await?)
         }
     }
 }
@@ -365,7 +365,7 @@ async fn discover(
         .map(|types| types.split(',').map(str::to_owned).collect())
         .unwrap_or_default();
     let found = detached(async move {
-        control.discovery().discover_types(&principal, project.as_ref(), body.target.as_deref(), &types).await
+        control.discovery.discover_types(&principal, project.as_ref(), body.target.as_deref(), &types).await
     });
     let control::DiscoveryReport { found, left_out, coverage } = found.await?;
     let view = |found: control::FoundResource| wire::FoundResource {
@@ -450,7 +450,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
         new_stack: query.text(NEW_STACK.name).unwrap_or("main").to_owned(),
     };
     let control = app.control.clone();
-    extracted(detached(async move { control.extractor().extract(&principal, wanted).await }).await?)
+    extracted(detached(async move { control.extractor.extract(&principal, wanted).await }).await?)
 }
 
 /// The response to an extraction.
@@ -494,7 +494,7 @@ async fn apply_plan(
         options,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.formae().apply_plan_file(&principal, request).await }).await?)
+    applied(detached(async move { control.formae.apply_plan_file(&principal, request).await }).await?)
 }
 
 /// Converts the body of a destroy, which selects resources by a forma or by a query, to the request of its use case.
@@ -505,7 +505,7 @@ pub(super) fn destroy_request(
     options: RequestOptions,
 ) -> Result<control::DestroyForma, ApiFailure> {
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(principal, named.as_ref())?;
+    let project = app.control.projects.named(principal, named.as_ref())?;
     let what = match (body.forma, body.query, body.plan) {
         (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
         (None, Some(query), None) => control::DestroySelector::Found(query),
@@ -536,11 +536,11 @@ async fn destroy(
         if !destroy.options.decisions.is_empty() {
             return Err(decisions_in_plan_file());
         }
-        let (planned, text) = app.control.formae().seal_destroy(&principal, destroy).await?;
+        let (planned, text) = app.control.formae.seal_destroy(&principal, destroy).await?;
         return answer(None, planned, text);
     }
     let control = app.control.clone();
-    applied(detached(async move { control.formae().destroy(&principal, &destroy).await }).await?)
+    applied(detached(async move { control.formae.destroy(&principal, &destroy).await }).await?)
 }
 
 /// `POST /commands/graph`: a forma's dependency graph. The query can add validation and a comparison with the state.
@@ -555,10 +555,10 @@ async fn graph(
     let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body);
     let body: wire::GraphForma = reader.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(&principal, named.as_ref())?;
+    let project = app.control.projects.named(&principal, named.as_ref())?;
     let forma = forma(body.forma, body.places, &project)?;
     if query.flag(ROOTS.name, false)? {
-        let result = app.control.formae().validate_roots(&principal, &project, &forma).await?;
+        let result = app.control.formae.validate_roots(&principal, &project, &forma).await?;
         let warnings: Vec<_> = result.found.iter().map(crate::failure::detail).collect();
         return json(
             StatusCode::OK,
@@ -566,9 +566,9 @@ async fn graph(
         );
     }
     if validate || providers {
-        app.control.formae().check(&principal, named.as_ref(), &forma, providers).await?;
+        app.control.formae.check(&principal, named.as_ref(), &forma, providers).await?;
     }
-    let found = app.control.forma_graphs().graph(&principal, named.as_ref(), &forma).await?;
+    let found = app.control.forma_graphs.graph(&principal, named.as_ref(), &forma).await?;
     let basis = if query.flag(LIVE.name, false)? {
         DiffBasis::Live
     } else if query.flag(LAST_SYNC.name, false)? {
@@ -577,8 +577,7 @@ async fn graph(
         return json(StatusCode::OK, &views::forma_graph(&found));
     };
     let mut last_sync = wire::LastSync::default();
-    let resource_diffs =
-        app.control.formae().resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
+    let resource_diffs = app.control.formae.resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
     last_sync.divergences = resource_diffs.into_iter().map(routes::drift::resource_diff).collect();
     let mut answer = serde_json::json!(views::forma_graph(&found));
     crate::plan_views::merge(&mut answer, &last_sync);

@@ -206,11 +206,11 @@ async fn validate(
     // `sent` keeps the template's text, so that masked source lines can be added to the diagnostics.
     let request = views::validate(body);
     let validation = if providers {
-        app.control.templates().validate_with_providers(&principal, &request).await
+        app.control.templates.validate_with_providers(&principal, &request).await
     } else if offline {
-        app.control.templates().validate_offline(&principal, &request).await
+        app.control.templates.validate_offline(&principal, &request).await
     } else {
-        app.control.templates().validate(&principal, &request).await
+        app.control.templates.validate(&principal, &request).await
     };
     let validation = sent.quoted_in_failure(&app, validation).await?;
     let mut answer = serde_json::json!(views::validation(&validation));
@@ -222,12 +222,12 @@ async fn graph(State(app): State<App>, Caller(principal): Caller, request: Reque
     let reader = BodyReader::open(app.options.formation_body);
     let body: GraphFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::from_template(Some(&body.template));
-    let graph = app.control.templates().graph(&views::template(body.template)).await;
+    let graph = app.control.templates.graph(&views::template(body.template)).await;
     json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
 }
 
 async fn schema(State(app): State<App>, Caller(_): Caller) -> RouteResult {
-    json(StatusCode::OK, &app.control.templates().schema())
+    json(StatusCode::OK, &app.control.templates.schema())
 }
 
 /// Plans a deploy, and saves the plan if the body asks for that. With `destroy` it plans the formation's deletion.
@@ -247,7 +247,7 @@ async fn plan(
     let reader = BodyReader::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reader.read(&app, &principal, request).await?;
     let options = request_options::of_query(&query)?;
-    let formations = app.control.formations();
+    let formations = &app.control.formations;
     if destroy {
         let planned = formations.plan_deletion(&principal, &formation_to_delete(body)?, &options).await?;
         return json(StatusCode::OK, &view(planned));
@@ -263,7 +263,7 @@ async fn plan(
     // Only saving writes anything, so only that runs detached from the connection.
     let planned = if save {
         let control = app.control.clone();
-        detached(async move { control.formations().save_plan(&principal, plan).await }).await
+        detached(async move { control.formations.save_plan(&principal, plan).await }).await
     } else if strict {
         formations.plan_strictly(&principal, plan).await.map_err(ApiFailure::from)
     } else {
@@ -297,7 +297,7 @@ async fn create(
     let create = views::create(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
     let caller = principal.clone();
-    let deploy = detached(async move { control.formations().create(&caller, create).await }).await;
+    let deploy = detached(async move { control.formations.create(&caller, create).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
@@ -317,7 +317,7 @@ async fn update(
     let update = views::update(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
     let caller = principal.clone();
-    let deploy = detached(async move { control.formations().update(&caller, &id, update).await }).await;
+    let deploy = detached(async move { control.formations.update(&caller, &id, update).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
@@ -334,8 +334,8 @@ pub(super) async fn deployed(
     if !wait {
         return accepted(&deploy);
     }
-    app.control.operations().wait(&deploy.operation).await?;
-    json(status, &views::formation(app.control.formation_views().deployed(principal, &deploy).await?))
+    app.control.operations.wait(&deploy.operation).await?;
+    json(status, &views::formation(app.control.formation_views.deployed(principal, &deploy).await?))
 }
 
 /// The 202 response for a deploy that has started.
@@ -355,12 +355,12 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
     let control = app.control.clone();
     let caller = principal.clone();
     let deploy =
-        detached(async move { control.formations().delete(&caller, &id.into(), &options).await }).await?;
+        detached(async move { control.formations.delete(&caller, &id.into(), &options).await }).await?;
     if !wait {
         return accepted(&deploy);
     }
-    app.control.operations().wait(&deploy.operation).await?;
-    let record = app.control.operations().record(&principal, &deploy.operation).await?;
+    app.control.operations.wait(&deploy.operation).await?;
+    let record = app.control.operations.record(&principal, &deploy.operation).await?;
     match (record.status, record.failure) {
         // A teardown that succeeded may still have a failure to report.
         (OperationStatus::Succeeded, left) => {
@@ -392,17 +392,17 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     if let Some(name) = query.text(NAME.name) {
-        let found = app.control.formation_views().find(&principal, project.as_ref(), name).await?;
+        let found = app.control.formation_views.find(&principal, project.as_ref(), name).await?;
         let total = usize::from(found.is_some());
         return page(found.into_iter().skip(slice.offset), total, slice, views::formation);
     }
     let found =
-        app.control.formation_views().list(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+        app.control.formation_views.list(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::formation)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &views::formation(app.control.formation_views().get(&principal, &id.into()).await?))
+    json(StatusCode::OK, &views::formation(app.control.formation_views.get(&principal, &id.into()).await?))
 }
 
 /// Lists a page of a formation's operations.
@@ -414,6 +414,6 @@ async fn operations(
 ) -> RouteResult {
     let slice = query.slice()?;
     let found =
-        app.control.formation_views().operations(&principal, &id.into(), slice.limit, slice.offset).await?;
+        app.control.formation_views.operations(&principal, &id.into(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |view| views::formation_operation(&view))
 }

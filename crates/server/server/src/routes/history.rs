@@ -84,7 +84,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Returns the plan that a past command applied.
 async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    large_answer::respond(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
+    large_answer::respond(StatusCode::OK, shown(app.control.history.plan(&principal, &id.into()).await?))
 }
 
 /// Returns a resource's properties, each with the operation that set it, and the details of those operations.
@@ -95,7 +95,7 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
         address: address.to_owned(),
         live: query.flag(LIVE.name, false)?,
     };
-    let found = app.control.history().blame(&principal, &asked).await?;
+    let found = app.control.history.blame(&principal, &asked).await?;
     let mut answer = wire::Blame::default();
     answer.address = found.resource.address;
     answer.live = found.is_live;
@@ -144,7 +144,7 @@ async fn roll_back(
         BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rollback(body, &query)?;
     let control = app.control.clone();
-    applied(detached(async move { control.formae().roll_back(&principal, &request).await }).await?)
+    applied(detached(async move { control.formae.roll_back(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a rollback to the request of its use case.
@@ -176,7 +176,7 @@ async fn rotate(
         BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rotation(body, &query)?;
     let control = app.control.clone();
-    applied(detached(async move { control.formae().rotate(&principal, &request).await }).await?)
+    applied(detached(async move { control.formae.rotate(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a rotation to the request of its use case.

@@ -110,7 +110,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
-    let found = app.control.inventory().stacks(&principal, &asked(&query)).await?;
+    let found = app.control.inventory.stacks(&principal, &asked(&query)).await?;
     let view = |stack: control::InventoryStack| wire::FormaStack {
         id: stack.id,
         label: stack.label,
@@ -123,7 +123,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
 }
 
 async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
-    let found = app.control.inventory().targets(&principal, &asked(&query)).await?;
+    let found = app.control.inventory.targets(&principal, &asked(&query)).await?;
     let view = |target: control::InventoryTarget| wire::FormaTarget {
         label: target.label,
         namespace: target.namespace,
@@ -138,7 +138,7 @@ async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query
 }
 
 async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
-    let found = app.control.inventory().policies(&principal, &asked(&query)).await?;
+    let found = app.control.inventory.policies(&principal, &asked(&query)).await?;
     let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
         label: policy.label,
         type_name: policy.type_name,
@@ -150,11 +150,8 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
 
 async fn generators(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let asked = asked(&query);
-    let found = app
-        .control
-        .formae()
-        .generators(&principal, asked.project_id.as_ref(), asked.query.as_deref())
-        .await?;
+    let found =
+        app.control.formae.generators(&principal, asked.project_id.as_ref(), asked.query.as_deref()).await?;
     json(StatusCode::OK, &found.into_iter().map(generator_view).collect::<Vec<_>>())
 }
 
@@ -189,7 +186,7 @@ async fn sliced_resources(
 ) -> Result<Vec<control::InventoryResource>, ApiFailure> {
     let limit = query.number("limit")?;
     let offset = query.number("offset")?;
-    let found = app.control.inventory().resources(principal, &asked(query)).await?;
+    let found = app.control.inventory.resources(principal, &asked(query)).await?;
     Ok(found.into_iter().skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)).collect())
 }
 
@@ -218,7 +215,7 @@ async fn resource(
     Id(id): Id,
     query: Query,
 ) -> RouteResult {
-    let found = app.control.inventory().resource(&principal, asked(&query).project_id, &id).await?;
+    let found = app.control.inventory.resource(&principal, asked(&query).project_id, &id).await?;
     json(StatusCode::OK, &resource_view(found))
 }
 
@@ -240,7 +237,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
 }
 
 async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
-    let stats = app.control.inventory().stats(&principal, asked(&query).project_id).await?;
+    let stats = app.control.inventory.stats(&principal, asked(&query).project_id).await?;
     let view = wire::Stats {
         stacks: stats.stacks,
         managed_resources: by_name(&stats.managed),
@@ -255,7 +252,7 @@ async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) 
 async fn provider_uses(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let mut views = Vec::new();
     for (plugin, versions) in
-        app.control.inventory().provider_uses(&principal, asked(&query).project_id).await?
+        app.control.inventory.provider_uses(&principal, asked(&query).project_id).await?
     {
         for (version, stacks) in versions {
             let mut view = wire::ProviderUse::default();
@@ -273,16 +270,16 @@ fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
 }
 
 async fn plugins(State(app): State<App>, Caller(_): Caller) -> RouteResult {
-    json(StatusCode::OK, &app.control.types().plugins().iter().map(plugin_view).collect::<Vec<_>>())
+    json(StatusCode::OK, &app.control.types.plugins().iter().map(plugin_view).collect::<Vec<_>>())
 }
 
 async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> RouteResult {
-    json(StatusCode::OK, &plugin_view(&app.control.types().plugin(&name)?))
+    json(StatusCode::OK, &plugin_view(&app.control.types.plugin(&name)?))
 }
 
 /// Returns a plugin's Pkl schema, without its files if the client has them at this digest.
 async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> RouteResult {
-    let name = app.control.types().plugin(&name)?.name;
+    let name = app.control.types.plugin(&name)?.name;
     let source = app.options.schemas.clone();
     let digest = query.text(DIGEST.name).map(str::to_owned);
     let version = control::VersionChoice::version_of(&name);

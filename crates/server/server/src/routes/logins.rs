@@ -57,18 +57,18 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn whoami(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
-    let identity = app.control.logins().identity(&principal).await?;
+    let identity = app.control.logins.identity(&principal).await?;
     json(StatusCode::OK, &views::identity(principal, identity))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let actor = query.text(ACTOR.name).map(ActorId::from);
-    let found = app.control.logins().list(&principal, actor.as_ref(), slice.limit, slice.offset).await?;
+    let found = app.control.logins.list(&principal, actor.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |login| views::login(login, &principal))
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    app.control.logins().delete(&principal, &id).await?;
+    app.control.logins.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

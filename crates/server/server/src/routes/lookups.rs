@@ -35,7 +35,7 @@ async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Req
         let question: StateQuestion = serde_json::from_value(body.arguments.unwrap_or_default())
             .map_err(|_| ApiFailure::validation("`arguments` must describe a Terraform state"))?;
         let project = body.project_id.map(ProjectId::from);
-        let lookups = app.control.lookups();
+        let lookups = &app.control.lookups;
         let roots = lookups.imported_roots(&principal, project.as_ref(), &question, body.recorded).await?;
         let mut answer = wire::LookupAnswer::default();
         answer.roots = roots.iter().map(|root| serde_json::json!(root)).collect();
@@ -57,14 +57,14 @@ async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Req
     let answer = detached(async move {
         let mut answer = wire::LookupAnswer::default();
         if recorded {
-            for (stack, lookup) in control.lookups().recorded(&principal, &request).await? {
+            for (stack, lookup) in control.lookups.recorded(&principal, &request).await? {
                 let mut one = wire::RecordedLookup::default();
                 one.stack = stack;
                 one.lookup = lookup_view(&lookup);
                 answer.recorded.push(one);
             }
         } else {
-            answer.lookup = Some(lookup_view(&control.lookups().read(&principal, &request).await?));
+            answer.lookup = Some(lookup_view(&control.lookups.read(&principal, &request).await?));
         }
         Ok(answer)
     });

@@ -23,7 +23,7 @@ pub(super) async fn owner(
     type_name: &TypeName,
     id: &str,
 ) -> Result<Option<ManagedBy>, ApiFailure> {
-    let owner = app.control.resources().owner_of(type_name, id).await?;
+    let owner = app.control.resources.owner_of(type_name, id).await?;
     Ok(owner.map(|owner| ManagedBy {
         formation_id: owner.formation.to_string(),
         logical_id: owner.logical_id.to_string(),

@@ -154,7 +154,7 @@ impl BodyReader {
         let principal = principal.clone();
         let gate = (self.gate)(named);
         // Detached, so that a denial is audited even if the client disconnects.
-        let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
+        let gated = async move { Ok(control.gatekeeper.check(&principal, &gate).await) };
         match detached(gated).await {
             // A gate that fails only because the body names no project is no denial, so the body's error is used.
             Ok(Err(error)) if error.code != ErrorCode::ValidationFailed => error.into(),

@@ -61,7 +61,7 @@ async fn offer(
 ) -> Result<Option<Upload>, ApiFailure> {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let target = query.text(TARGET.name).unwrap_or_default();
-    Ok(app.control.sent_code().offer(caller, project.as_ref(), checksum, target).await?)
+    Ok(app.control.sent_code.offer(caller, project.as_ref(), checksum, target).await?)
 }
 
 async fn ask(State(app): State<App>, Caller(caller): Caller, Id(checksum): Id, query: Query) -> RouteResult {
@@ -81,7 +81,7 @@ async fn send(
     let package = read_bytes(request.into_body(), app.options.forma_body, app.options.body_timeout).await?;
     let is_needed = upload.is_some();
     if let Some(upload) = upload {
-        app.control.sent_code().store(upload, Secret::new(package.into())).await?;
+        app.control.sent_code.store(upload, Secret::new(package.into())).await?;
     }
     json(StatusCode::OK, &serde_json::json!({ "stored": is_needed }))
 }

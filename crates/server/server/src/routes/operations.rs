@@ -55,9 +55,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Returns an operation, with its restore report and its emergency reason if it has them.
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let view = app.control.operations().get(&principal, &id.into()).await?;
-    let report = app.control.instance().restore_report(&view.record.id).await?;
-    let emergency = app.control.history().emergency(&view.record).await?;
+    let view = app.control.operations.get(&principal, &id.into()).await?;
+    let report = app.control.instance.restore_report(&view.record.id).await?;
+    let emergency = app.control.history.emergency(&view.record).await?;
     if report.is_none() && emergency.is_none() {
         return json(StatusCode::OK, &views::operation(&view));
     }
@@ -80,8 +80,8 @@ async fn cancel(
     let reader = BodyReader { optional: true, ..BodyReader::open(app.options.body) };
     let body: CancelOperation = reader.read(&app, &principal, request).await?;
     let id = OperationId::from(id);
-    app.control.operations().cancel(&principal, &id, body.force).await?;
-    json(StatusCode::ACCEPTED, &views::operation(&app.control.operations().get(&principal, &id).await?))
+    app.control.operations.cancel(&principal, &id, body.force).await?;
+    json(StatusCode::ACCEPTED, &views::operation(&app.control.operations.get(&principal, &id).await?))
 }
 
 /// Returns a page of an operation's events, or streams them if the client accepts `text/event-stream`.
@@ -99,14 +99,14 @@ async fn events(
     }
     let limit = query.slice()?.limit;
     // One more than the limit is read, to learn whether this is the last page.
-    let mut events = app.control.operations().events(&principal, &id, after, limit + 1).await?;
+    let mut events = app.control.operations.events(&principal, &id, after, limit + 1).await?;
     let is_last = events.len() <= limit;
     events.truncate(limit);
     // A page that does not end the list needs no look at the operation itself.
-    let complete = is_last && app.control.operations().record(&principal, &id).await?.status.is_final() && {
+    let complete = is_last && app.control.operations.record(&principal, &id).await?.status.is_final() && {
         // An event written between the two reads would be missed, so read once more.
         let next = events.last().map_or(after, |event| event.sequence);
-        app.control.operations().events(&principal, &id, next, 1).await?.is_empty()
+        app.control.operations.events(&principal, &id, next, 1).await?.is_empty()
     };
     let next_after = events.last().map_or(after, |event| event.sequence);
     let data = events.into_iter().map(views::operation_event).collect();

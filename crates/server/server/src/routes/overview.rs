@@ -120,7 +120,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     let mut overview = wire::Overview::default();
     if query.flag("names", false)? {
         let control::StackNames { stacks, types } =
-            app.control.overview().names(&principal, filter.project_id.as_ref()).await?;
+            app.control.overview.names(&principal, filter.project_id.as_ref()).await?;
         overview.names = stacks.into_iter().map(name).collect();
         overview.types = types.iter().map(ToString::to_string).collect();
         return json(StatusCode::OK, &overview);
@@ -128,7 +128,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     let is_paged = query.text("limit").or(query.text("offset")).is_some();
     let slice = query.slice()?;
     let limit = if is_paged { slice.limit } else { usize::MAX };
-    let found = app.control.overview().stack_page(&principal, &filter, limit, slice.offset).await?;
+    let found = app.control.overview.stack_page(&principal, &filter, limit, slice.offset).await?;
     overview.limit = is_paged.then_some(limit as u64);
     overview.total = is_paged.then_some(found.total as u64);
     overview.stacks = found.items.into_iter().map(stack).collect();
@@ -185,7 +185,7 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
         drifted: query.flag(DRIFTED.name, false)?,
         objects: query.flag(OBJECTS.name, false)?,
     };
-    let found = app.control.overview().resources(&principal, &filter, slice.limit, slice.offset).await?;
+    let found = app.control.overview.resources(&principal, &filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |(entry, found)| {
         let mut view = wire::ResourceOverview::default();
         view.entry = state::entry(entry);
@@ -208,7 +208,7 @@ async fn graph(
         around: query.text(AROUND.name),
         all: query.flag(ALL.name, false)?,
     };
-    let graph = app.control.overview().graph(&principal, asked).await?;
+    let graph = app.control.overview.graph(&principal, asked).await?;
     // A node without a label stands for all resources of its type.
     let id = |node: &control::StateNode| match &node.label {
         Some(label) => format!("{}/{}/{label}", node.stack, node.type_name),

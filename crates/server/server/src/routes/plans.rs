@@ -73,7 +73,7 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let observe = if query.flag(OBSERVE.name, false)? { ObservePolicy::Live } else { ObservePolicy::Off };
     let options = crate::request_options::of_query(&query)?;
-    let saved = app.control.formations().saved_plan(&principal, hash(&id)?, observe, None, &options).await?;
+    let saved = app.control.formations.saved_plan(&principal, hash(&id)?, observe, None, &options).await?;
     json(StatusCode::OK, &crate::plan_views::saved(&saved))
 }
 
@@ -90,7 +90,7 @@ async fn check(
     let options = crate::request_options::of_query(&query)?;
     let name = body.name.as_deref();
     let saved =
-        app.control.formations().saved_plan(&principal, hash, ObservePolicy::Live, name, &options).await?;
+        app.control.formations.saved_plan(&principal, hash, ObservePolicy::Live, name, &options).await?;
     let mut answer = crate::plan_views::saved(&saved);
     let warnings: Vec<_> = saved.warnings.iter().map(crate::failure::detail).collect();
     answer["warnings"] = serde_json::json!(warnings);
@@ -112,7 +112,7 @@ async fn apply(
     let control = app.control.clone();
     let asking = principal.clone();
     let deploy = detached(async move {
-        control.formations().apply_plan(&asking, hash, body.name.as_deref(), &options).await
+        control.formations.apply_plan(&asking, hash, body.name.as_deref(), &options).await
     })
     .await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await

@@ -64,11 +64,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let slice = query.slice()?;
     // Fails if the project does not exist or the caller may not see it.
-    app.control.projects().get(&principal, &ProjectId::from(id.as_str())).await?;
+    app.control.projects.get(&principal, &ProjectId::from(id.as_str())).await?;
     let filters = BTreeMap::from([("project_id".to_owned(), id)]);
     let type_name = TypeName::from("project_price");
     let read =
-        |limit, offset| app.control.resources().list(&principal, &type_name, filters.clone(), limit, offset);
+        |limit, offset| app.control.resources.list(&principal, &type_name, filters.clone(), limit, offset);
     let found = read(slice.limit, slice.offset).await?;
     // SOAT's clients read `prices` and ask for no page, so they get the whole list there.
     let mut prices = found.items.clone();
@@ -100,7 +100,7 @@ async fn set_prices(
     };
     let control = app.control.clone();
     let set =
-        detached(async move { control.resources().set_project_prices(&principal, &project, prices).await })
+        detached(async move { control.resources.set_project_prices(&principal, &project, prices).await })
             .await?;
     json(StatusCode::OK, &json!({ "data": set, "prices": set }))
 }

@@ -65,17 +65,17 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
         app.options.body,
     );
     let body: CreateProject = reader.read(&app, &principal, request).await?;
-    json(StatusCode::CREATED, &views::project(app.control.projects().create(&principal, &body.name).await?))
+    json(StatusCode::CREATED, &views::project(app.control.projects.create(&principal, &body.name).await?))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let found = app.control.projects().list(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.projects.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::project)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &views::project(app.control.projects().get(&principal, &id.into()).await?))
+    json(StatusCode::OK, &views::project(app.control.projects.get(&principal, &id.into()).await?))
 }
 
 async fn update(
@@ -87,10 +87,10 @@ async fn update(
     let id = ProjectId::from(id);
     let reader = BodyReader::new(Gate::UpdateProject(id.clone()), app.options.body);
     let body = reader.read_any(&app, &principal, request).await?;
-    json(StatusCode::OK, &views::project(app.control.projects().update(&principal, &id, body).await?))
+    json(StatusCode::OK, &views::project(app.control.projects.update(&principal, &id, body).await?))
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    app.control.projects().delete(&principal, &id.into()).await?;
+    app.control.projects.delete(&principal, &id.into()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -39,7 +39,7 @@ async fn purge(State(app): State<App>, Caller(principal): Caller, query: Query) 
     let dry_run = query.flag(DRY_RUN.name, false)?;
     let control = app.control.clone();
     let purge =
-        detached(async move { control.formations().purge_secret_outputs(&principal, dry_run).await }).await?;
+        detached(async move { control.formations.purge_secret_outputs(&principal, dry_run).await }).await?;
     json(StatusCode::OK, &view(purge))
 }
 

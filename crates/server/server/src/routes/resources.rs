@@ -263,7 +263,7 @@ async fn create(
     }
     let control = app.control.clone();
     let mut made =
-        detached(async move { control.resources().create(&principal, &type_name, body).await }).await?;
+        detached(async move { control.resources.create(&principal, &type_name, body).await }).await?;
     add_key_status(&app, route, &mut made.shown).await?;
     let status = if made.existed { 200 } else { route.create_status };
     json(StatusCode::from_u16(status).unwrap_or(StatusCode::CREATED), &made.shown)
@@ -278,13 +278,13 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: PathIds, q
     }
     let type_name = TypeName::from(route.type_name);
     let mut found =
-        app.control.resources().list(&principal, &type_name, filters, slice.limit, slice.offset).await?;
+        app.control.resources.list(&principal, &type_name, filters, slice.limit, slice.offset).await?;
     for shown in &mut found.items {
         complete(&app, route, shown).await?;
     }
     // An empty list would reveal that the parent exists, so it needs the permission to read the parent.
     if let (0, Some(of), Some(parent)) = (found.total, &route.parent, &parent) {
-        app.control.resources().check_parent_visible(&principal, of, &parent.id).await?;
+        app.control.resources.check_parent_visible(&principal, of, &parent.id).await?;
     }
     page(found.items, found.total, slice, |item| item)
 }
@@ -303,7 +303,7 @@ async fn list_related(
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
     let of = (slice.limit, slice.offset);
-    let found = app.control.resources().list_related(&principal, &type_name, id, action, listed, of).await?;
+    let found = app.control.resources.list_related(&principal, &type_name, id, action, listed, of).await?;
     page(found.items, found.total, slice, |item| item)
 }
 
@@ -311,7 +311,7 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: PathIds) -
     let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
-    let mut shown = app.control.resources().get(&principal, &type_name, id).await?;
+    let mut shown = app.control.resources.get(&principal, &type_name, id).await?;
     complete(&app, route, &mut shown).await?;
     marked(RequestEffect::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
 }
@@ -327,7 +327,7 @@ async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), 
 /// Sets `status` of an API key, which says whether it works. Other types are left alone.
 async fn add_key_status(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
     if let (ApiKeyRecord::TYPE, Some(id)) = (route.type_name, shown["id"].as_str()) {
-        let standing = app.control.authentication().standing(id).await?;
+        let standing = app.control.authentication.standing(id).await?;
         shown["status"] = standing.as_str().into();
     }
     Ok(())
@@ -348,7 +348,7 @@ async fn update(
     let of = id.clone();
     let control = app.control.clone();
     let mut changed =
-        detached(async move { control.resources().update(&principal, &type_name, &id, body).await }).await?;
+        detached(async move { control.resources.update(&principal, &type_name, &id, body).await }).await?;
     add_key_status(&app, route, &mut changed).await?;
     marked(RequestEffect::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
@@ -366,7 +366,7 @@ async fn destroy(
     // The owner is looked up first, while the object still exists.
     let owner = owner(&app, &type_name, &id).await?;
     let control = app.control.clone();
-    detached(async move { control.resources().delete(&principal, &type_name, &id, force).await }).await?;
+    detached(async move { control.resources.delete(&principal, &type_name, &id, force).await }).await?;
     match route.delete_status {
         DeleteStatus::NoContent => Ok(marked_empty(RequestEffect::Deleted, owner.as_ref())),
         DeleteStatus::Ok => {
@@ -401,7 +401,7 @@ async fn act(
     let of = id.clone();
     let control = app.control.clone();
     let answer =
-        detached(async move { control.resources().act_on(&principal, &type_name, &id, action, body).await })
+        detached(async move { control.resources.act_on(&principal, &type_name, &id, action, body).await })
             .await?;
     let status = StatusCode::from_u16(action.status).unwrap_or(StatusCode::OK);
     marked(RequestEffect::Changed, &of, owner.as_ref(), status, answer)
@@ -445,7 +445,7 @@ impl PathIds {
         // Versions are numbered from 1 without gaps, and are listed oldest first.
         let found = app
             .control
-            .resources()
+            .resources
             .list(principal, &route.type_name.into(), filters, 1, earlier as usize)
             .await?;
         if let Some(id) = found.items.first().and_then(|version| version["id"].as_str()) {
@@ -471,7 +471,7 @@ impl PathIds {
     ) -> Result<Option<Parent>, ApiFailure> {
         let Some(parent) = &route.parent else { return Ok(None) };
         let id = self.get(parent.property)?;
-        let project = app.control.resources().parent_project(principal, route, parent, id, item).await?;
+        let project = app.control.resources.parent_project(principal, route, parent, id, item).await?;
         Ok(Some(Parent { property: parent.property, id: id.to_owned(), project }))
     }
 }

@@ -155,12 +155,11 @@ async fn submit(
     if is_unchanged {
         let mut view = wire::SupersededReviews::default();
         view.supersedes =
-            detached(async move { control.reviews().submit_unchanged(&principal, submission).await }).await?;
+            detached(async move { control.reviews.submit_unchanged(&principal, submission).await }).await?;
         return json(StatusCode::OK, &view);
     }
     let review =
-        detached(async move { control.reviews().submit(&principal, submission, formae::shown).await })
-            .await?;
+        detached(async move { control.reviews.submit(&principal, submission, formae::shown).await }).await?;
     answer(&app, StatusCode::CREATED, review)
 }
 
@@ -245,12 +244,12 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         source: query.text_or_empty(SOURCE.name),
     };
     let found =
-        app.control.reviews().list(&principal, project.as_ref(), filter, slice.limit, slice.offset).await?;
+        app.control.reviews.list(&principal, project.as_ref(), filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |review| view(&app, review))
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    answer(&app, StatusCode::OK, app.control.reviews().get(&principal, &id).await?)
+    answer(&app, StatusCode::OK, app.control.reviews.get(&principal, &id).await?)
 }
 
 async fn approve(
@@ -262,7 +261,7 @@ async fn approve(
     let body: wire::DecideReview =
         BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
     let hash = views::plan_hash(body.plan_hash)?;
-    answer(&app, StatusCode::OK, app.control.reviews().approve(&principal, &id, body.comment, hash).await?)
+    answer(&app, StatusCode::OK, app.control.reviews.approve(&principal, &id, body.comment, hash).await?)
 }
 
 async fn reject(
@@ -273,7 +272,7 @@ async fn reject(
 ) -> RouteResult {
     let body: wire::DecideReview =
         BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
-    answer(&app, StatusCode::OK, app.control.reviews().reject(&principal, &id, body.comment).await?)
+    answer(&app, StatusCode::OK, app.control.reviews.reject(&principal, &id, body.comment).await?)
 }
 
 /// Starts the plan of an approved review. If the body has a source, its plan must have the same changes.
@@ -306,8 +305,8 @@ async fn apply(
     let control = app.control.clone();
     let review = detached(async move {
         match source {
-            Some(source) => control.reviews().apply_if_same(&principal, &id, source, &options).await,
-            None => control.reviews().apply(&principal, &id, &options).await,
+            Some(source) => control.reviews.apply_if_same(&principal, &id, source, &options).await,
+            None => control.reviews.apply(&principal, &id, &options).await,
         }
     })
     .await?;
@@ -326,13 +325,13 @@ async fn required(State(app): State<App>, Caller(principal): Caller, query: Quer
         view.covers = Some(requirement.covers.unwrap_or(Coverage::Place).as_str().to_owned());
         view
     };
-    let found = app.control.reviews().requirements(&principal, project.as_ref()).await?;
+    let found = app.control.reviews.requirements(&principal, project.as_ref()).await?;
     let mut views: Vec<wire::ApprovalRequirement> = found.into_iter().map(view).collect();
     if let Some(stack) = query.text(GUARDIAN.name) {
         views.retain(|view| view.stack == stack);
         if let Some(view) = views.first_mut() {
             let (known, hidden) =
-                app.control.reviews().restricted_by(&principal, project.as_ref(), &view.stack).await?;
+                app.control.reviews.restricted_by(&principal, project.as_ref(), &view.stack).await?;
             view.restricts = Some(known);
             view.restricts_hidden = Some(hidden);
         }
@@ -352,8 +351,7 @@ async fn require(State(app): State<App>, Caller(principal): Caller, request: Req
         BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let requirement = requirement_of(&body)?;
     let project = body.project_id.map(ProjectId::from);
-    let warning =
-        app.control.reviews().require(&principal, project.as_ref(), &body.stack, requirement).await?;
+    let warning = app.control.reviews.require(&principal, project.as_ref(), &body.stack, requirement).await?;
     let mut response = axum::response::IntoResponse::into_response(StatusCode::NO_CONTENT);
     if let Some(value) = warning.and_then(|warning| HeaderValue::try_from(in_ascii(&warning)).ok()) {
         response.headers_mut().insert(wire::WARNING, value);

@@ -41,7 +41,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found =
-        app.control.formation_views().revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
+        app.control.formation_views.revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, view)
 }
 
@@ -56,7 +56,7 @@ async fn show(
     let number = number.parse().map_err(|_| missing())?;
     json(
         StatusCode::OK,
-        &view(app.control.formation_views().revision(&principal, &formation.into(), number).await?),
+        &view(app.control.formation_views.revision(&principal, &formation.into(), number).await?),
     )
 }
 

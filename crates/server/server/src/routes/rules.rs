@@ -51,7 +51,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.rules().list(&principal, project.as_ref()).await?;
+    let found = app.control.rules.list(&principal, project.as_ref()).await?;
     json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
@@ -61,7 +61,7 @@ async fn store(State(app): State<App>, Caller(principal): Caller, request: Reque
     let body: wire::StoreRule = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let (rule, warnings) =
-        app.control.rules().store(&principal, project.as_ref(), &body.name, body.source).await?;
+        app.control.rules.store(&principal, project.as_ref(), &body.name, body.source).await?;
     let mut stored = view(body.name, rule);
     stored.warnings = warnings.iter().map(warning).collect();
     json(StatusCode::OK, &stored)
@@ -74,7 +74,7 @@ async fn remove(
     query: Query,
 ) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    app.control.rules().remove(&principal, project.as_ref(), &name).await?;
+    app.control.rules.remove(&principal, project.as_ref(), &name).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -84,7 +84,7 @@ async fn test(State(app): State<App>, Caller(principal): Caller, request: Reques
     let project = body.project_id.map(ProjectId::from);
     let limit = body.limit.unwrap_or(TESTED);
     let replay =
-        app.control.rules().replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?;
+        app.control.rules.replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?;
     let mut view = wire::RuleTest::default();
     view.warnings = replay.warnings.iter().map(warning).collect();
     view.name = body.name;

@@ -112,10 +112,10 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
-        Some(id) => app.control.inventory().formation_state(&principal, &id.into(), address).await?,
+        Some(id) => app.control.inventory.formation_state(&principal, &id.into(), address).await?,
         None => {
             app.control
-                .state()
+                .state
                 .entries_in(&principal, project.as_ref(), query.text(ONLY_STACK.name), address)
                 .await?
         }
@@ -156,7 +156,7 @@ async fn remove(
     let body: wire::StateCommand = reader.read(&app, &principal, request).await?;
     let request = remove_request(body, &query)?;
     let control = app.control.clone();
-    applied(detached(async move { control.state().forget_resources(&principal, &request).await }).await?)
+    applied(detached(async move { control.state.forget_resources(&principal, &request).await }).await?)
 }
 
 async fn move_resource(
@@ -169,7 +169,7 @@ async fn move_resource(
     let body: wire::StateMove = reader.read(&app, &principal, request).await?;
     let request = move_request(body, &query)?;
     let control = app.control.clone();
-    applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
+    applied(detached(async move { control.state.move_resource(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a removal to the request of its use case.
@@ -212,7 +212,7 @@ pub(super) fn move_request(
 
 async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.state().outputs(&principal, project.as_ref()).await?;
+    let found = app.control.state.outputs(&principal, project.as_ref()).await?;
     let view = |found: control::StackOutputs| {
         let mut view = wire::StackOutputs::default();
         view.stack = found.stack;
@@ -233,7 +233,7 @@ async fn secret_output(State(app): State<App>, Caller(principal): Caller, query:
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
         return Err(ApiFailure::validation("`stack` and `name` are required"));
     };
-    let value = app.control.state().secret_output(&principal, project.as_ref(), stack, name).await?;
+    let value = app.control.state.secret_output(&principal, project.as_ref(), stack, name).await?;
     let mut view = wire::StackOutputs::default();
     stack.clone_into(&mut view.stack);
     view.outputs.insert(name.to_owned(), value.into_exposed());

@@ -63,7 +63,7 @@ async fn health() -> RouteResult {
 /// The readiness probe: 503 if the server is stopping, its key was rotated or the store fails. The store's error is
 /// only logged, since anyone may ask.
 async fn ready(State(app): State<App>) -> RouteResult {
-    let reason = match tokio::time::timeout(PROBE, app.control.instance().probe_store()).await {
+    let reason = match tokio::time::timeout(PROBE, app.control.instance.probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
         Ok(Ok(false)) => KEY_ROTATED,
         Ok(Ok(true)) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
@@ -78,7 +78,7 @@ async fn ready(State(app): State<App>) -> RouteResult {
 
 async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     // This also checks the caller's permission, so it comes first.
-    let instance_metrics = app.control.monitoring().instance_metrics(&principal).await?;
+    let instance_metrics = app.control.monitoring.instance_metrics(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
         return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));

@@ -82,9 +82,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
         outputs: body.outputs,
     };
     let control = app.control.clone();
-    extracted(
-        detached(async move { control.extractor().extract_terraform(&principal, request).await }).await?,
-    )
+    extracted(detached(async move { control.extractor.extract_terraform(&principal, request).await }).await?)
 }
 
 /// Exports a stack as Terraform files, in base64. They include its secrets.
@@ -93,8 +91,7 @@ async fn export(State(app): State<App>, Caller(principal): Caller, query: Query)
     let Some(stack) = query.text(STACK.name) else {
         return Err(ApiFailure::validation("`stack` is required"));
     };
-    let export =
-        app.control.state().export(&principal, project.as_ref(), stack, app.options.exporter).await?;
+    let export = app.control.state.export(&principal, project.as_ref(), stack, app.options.exporter).await?;
     let mut view = wire::TerraformExport::default();
     view.files = export.files.into_iter().map(file_view).collect();
     view.copies = export.copies.into_iter().map(copy_view).collect();

@@ -53,8 +53,8 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
         expires_in: body.expires_in,
         service_account: body.service_account_id.map(Into::into),
     };
-    let (record, plaintext) = app.control.tokens().create(&principal, new).await?;
-    let standing = app.control.authentication().standing(&record.id).await?;
+    let (record, plaintext) = app.control.tokens.create(&principal, new).await?;
+    let standing = app.control.authentication.standing(&record.id).await?;
     let mut shown = token(record, standing);
     shown["token"] = plaintext.expose().as_str().into();
     json(StatusCode::CREATED, &shown)
@@ -62,10 +62,10 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let found = app.control.tokens().list(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.tokens.list(&principal, slice.limit, slice.offset).await?;
     let mut shown = Vec::with_capacity(found.items.len());
     for record in found.items {
-        let standing = app.control.authentication().standing(&record.id).await?;
+        let standing = app.control.authentication.standing(&record.id).await?;
         shown.push(token(record, standing));
     }
     page(shown, found.total, slice, |item| item)
@@ -73,6 +73,6 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
 
 /// Revokes a token, and warns about the keys and tokens that stop working with it.
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let ended = app.control.tokens().delete(&principal, &id).await?;
+    let ended = app.control.tokens.delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }

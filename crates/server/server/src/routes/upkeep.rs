@@ -79,7 +79,7 @@ async fn synchronize(State(app): State<App>, Caller(principal): Caller, request:
     let body: wire::Synchronize = reader.read(&app, &principal, request).await?;
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Not detached: a sync that is cancelled leaves nothing half done.
-    let seen = app.control.sync().synchronize(&principal, &wanted).await?;
+    let seen = app.control.sync.synchronize(&principal, &wanted).await?;
     let is_incomplete = seen.is_incomplete();
     json(StatusCode::OK, &drift::covering(&view(seen), is_incomplete))
 }
@@ -118,8 +118,7 @@ async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Que
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let acted =
-        detached(async move { control.stack_policies().check_ttl(&principal, project.as_ref()).await })
-            .await?;
+        detached(async move { control.stack_policies.check_ttl(&principal, project.as_ref()).await }).await?;
     let view = |action: control::PolicyAction| {
         let (command_id, reason) = match action.outcome {
             Ok(operation) => (Some(operation.to_string()), None),
@@ -140,10 +139,8 @@ async fn reconcile(
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let begun =
-        detached(
-            async move { control.stack_policies().reconcile(&principal, project.as_ref(), &stack).await },
-        )
-        .await?;
+        detached(async move { control.stack_policies.reconcile(&principal, project.as_ref(), &stack).await })
+            .await?;
     let status = if begun.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
 }
@@ -152,7 +149,7 @@ async fn reconcile(
 async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
-    let reaping = detached(async move { control.reaper().reap(&principal, project.as_ref()).await }).await?;
+    let reaping = detached(async move { control.reaper.reap(&principal, project.as_ref()).await }).await?;
     let view = |report: control::ReapReport| wire::TargetsReaped {
         targets: report.targets,
         command_id: Some(report.operation.to_string()),

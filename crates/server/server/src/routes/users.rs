@@ -138,22 +138,22 @@ async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> Rout
     let is_owner = peer.is_owner() && !app.options.has_shared_socket;
     if !is_owner || request.headers().contains_key(axum::http::header::AUTHORIZATION) {
         let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
-        app.control.gatekeeper().check(&caller?.0, &gate).await?;
+        app.control.gatekeeper.check(&caller?.0, &gate).await?;
     }
     let body: Credentials = BodyReader::open(CREDENTIALS_BODY).read_open(&app, request).await?;
-    let user = app.control.users().bootstrap(&body.username, Secret::new(body.password)).await?;
+    let user = app.control.users.bootstrap(&body.username, Secret::new(body.password)).await?;
     json(StatusCode::CREATED, &shown(user))
 }
 
 async fn login(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let body: Credentials = BodyReader::open(CREDENTIALS_BODY).read_open(&app, request).await?;
-    let login = app.control.users().login(&body.username, Secret::new(body.password), &source).await?;
+    let login = app.control.users.login(&body.username, Secret::new(body.password), &source).await?;
     json(StatusCode::OK, &views::login(login))
 }
 
 /// Returns the user of the request's credential.
 async fn me(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
-    json(StatusCode::OK, &shown(app.control.users().current(&principal).await?))
+    json(StatusCode::OK, &shown(app.control.users.current(&principal).await?))
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
@@ -164,22 +164,22 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
         password: Secret::new(body.password),
         role: body.role.map_or(Role::User, views::role_of),
     };
-    json(StatusCode::CREATED, &shown(app.control.users().create(&principal, new).await?))
+    json(StatusCode::CREATED, &shown(app.control.users.create(&principal, new).await?))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let found = app.control.users().list(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.users.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, shown)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &shown(app.control.users().get(&principal, &id).await?))
+    json(StatusCode::OK, &shown(app.control.users.get(&principal, &id).await?))
 }
 
 /// Deletes a user, and warns about the keys and tokens that stop working too.
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    let ended = app.control.users().delete(&principal, &id).await?;
+    let ended = app.control.users.delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }
 
@@ -197,7 +197,7 @@ async fn update(
         password: body.password.map(Secret::new),
         ci_accounts: body.ci_accounts,
     };
-    let (user, kept) = app.control.users().update(&principal, &id, change).await?;
+    let (user, kept) = app.control.users.update(&principal, &id, change).await?;
     Ok(warn_of_kept(json(StatusCode::OK, &shown(user))?, &kept))
 }
 
@@ -210,7 +210,7 @@ async fn change_password(
     let body: ChangePassword = BodyReader::open(CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let current = Secret::new(body.current_password);
     let new = Secret::new(body.password);
-    let kept = app.control.users().change_password(&principal, current, new, &source).await?;
+    let kept = app.control.users.change_password(&principal, current, new, &source).await?;
     Ok(warn_of_kept(StatusCode::NO_CONTENT.into_response(), &kept))
 }
 
@@ -223,7 +223,7 @@ async fn create_service_account(
     let body: CreateServiceAccount =
         BodyReader::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let role = body.role.map_or(Role::User, views::role_of);
-    let account = app.control.users().create_service_account(&principal, body.name, role).await?;
+    let account = app.control.users.create_service_account(&principal, body.name, role).await?;
     json(StatusCode::CREATED, &shown(account))
 }
 
@@ -236,6 +236,6 @@ async fn attach(
 ) -> RouteResult {
     let reader = BodyReader::new(Gate::AttachPolicies(id.clone()), app.options.body);
     let body: AttachPolicies = reader.read(&app, &principal, request).await?;
-    app.control.users().attach_policies(&principal, &id, body.policy_ids).await?;
+    app.control.users.attach_policies(&principal, &id, body.policy_ids).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -23,7 +23,7 @@ async fn applied(world: &World, project: &str) -> String {
     let begun = world.post("/commands", forma(project, json!({}))).await;
     assert_eq!(begun.status, 202, "{}", begun.text);
     let id = begun.body["command_id"].as_str().expect("an id").to_owned();
-    world.control.operations().wait(&id.as_str().into()).await.expect("it ends");
+    world.control.operations.wait(&id.as_str().into()).await.expect("it ends");
     id
 }
 
@@ -212,7 +212,7 @@ async fn a_move_in_the_state_needs_permission_to_apply_both_stacks() {
     let begun = world.post("/commands", forma(&project, declared)).await;
     world
         .control
-        .operations()
+        .operations
         .wait(&begun.body["command_id"].as_str().expect(&begun.text).into())
         .await
         .expect("it ends");

@@ -107,7 +107,7 @@ async fn logins_are_listed_and_ended_by_their_user_or_an_admin() {
     assert_eq!(ada.world.send("DELETE", "/logins/current", None).await.status, 204);
     assert!(!works(&ada.world).await && works(&bob.world).await);
 
-    world.control.users().turn_passwords_off();
+    world.control.users.turn_passwords_off();
     assert_eq!(log_in(&world, "bob", PASSWORD).await.outcome(), (403, "FORBIDDEN"));
     assert!(!works(&bob.world).await && works(&key).await && works(&world).await);
 }

@@ -118,7 +118,7 @@ async fn a_stream_without_events_says_that_it_is_alive_and_goes_on_after_recover
             StreamItem::End(end) => panic!("{end:?}"),
         }
     }
-    world.control.instance().recover(&|_| true).await.expect("recovered");
+    world.control.instance.recover(&|_| true).await.expect("recovered");
     let mut last = None;
     while let Some(item) = stream.next().await.expect("it goes on") {
         last = Some(item);

@@ -52,7 +52,7 @@ async fn a_form_is_simulated_applied_found_by_id_and_destroyed() {
     let begun = submit(&world, &apply("false")).await;
     assert_eq!(begun.status, 202, "{}", begun.text);
     let id = begun.body["CommandId"].as_str().expect("an id");
-    world.control.operations().wait(&id.into()).await.expect("it ends");
+    world.control.operations.wait(&id.into()).await.expect("it ends");
     let status = world.get(begun.headers["location"].to_str().expect("text")).await.body;
     assert_eq!(status["Commands"][0]["State"], "Success");
     assert_eq!(world.get(&format!("/commands/status?id={id}")).await.body, status);
@@ -66,7 +66,7 @@ async fn a_form_is_simulated_applied_found_by_id_and_destroyed() {
     assert_eq!(begun.status, 202, "{}", begun.text);
     world
         .control
-        .operations()
+        .operations
         .wait(&begun.body["CommandId"].as_str().expect("an id").into())
         .await
         .expect("it ends");

@@ -55,16 +55,16 @@ impl World {
         let policy = self.policy(statements).await;
         let admin = self
             .control
-            .authentication()
+            .authentication
             .authenticate(&Secret::new(self.token.clone()))
             .await
             .expect("the admin");
         let password = || Secret::new(PASSWORD.to_owned());
         let new = NewUser { username: name.to_owned(), password: password(), role: Role::User };
-        let user = self.control.users().create(&admin, new).await.expect("made");
-        let attached = self.control.users().attach_policies(&admin, user.id.as_str(), vec![policy.clone()]);
+        let user = self.control.users.create(&admin, new).await.expect("made");
+        let attached = self.control.users.attach_policies(&admin, user.id.as_str(), vec![policy.clone()]);
         attached.await.expect("attached");
-        let login = self.control.users().login(name, password(), "test").await.expect("logged in");
+        let login = self.control.users.login(name, password(), "test").await.expect("logged in");
         Person { id: user.id.to_string(), policy, world: self.bearing(login.token.expose()) }
     }
 

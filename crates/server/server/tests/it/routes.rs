@@ -100,7 +100,7 @@ async fn a_deploy_that_is_not_waited_for_is_202_with_where_to_look() {
     assert_eq!(reply.status, 202, "{}", reply.text);
     let operation = reply.body["operation_id"].as_str().expect("an id").to_owned();
     assert_eq!(reply.body["status_url"], format!("/api/v1/operations/{operation}"));
-    world.control.operations().wait(&operation.as_str().into()).await.expect("it ends");
+    world.control.operations.wait(&operation.as_str().into()).await.expect("it ends");
     let seen = world.get(reply.body["status_url"].as_str().expect("a path")).await.body;
     assert_eq!((&seen["status"], &seen["formation_id"]), (&json!("succeeded"), &reply.body["formation_id"]));
     let path = format!("/formations/{}", reply.body["formation_id"].as_str().expect("an id"));
@@ -114,7 +114,7 @@ async fn a_teardown_that_is_not_waited_for_is_202() {
     let reply = world.send("DELETE", &format!("/formations/{id}?wait=false"), None).await;
     assert_eq!((reply.status, &reply.body["formation_id"]), (202, &json!(id)));
     let operation = reply.body["operation_id"].as_str().expect("an id");
-    world.control.operations().wait(&operation.into()).await.expect("it ends");
+    world.control.operations.wait(&operation.into()).await.expect("it ends");
     assert_eq!(world.get(&format!("/formations/{id}")).await.status, 404);
 }
 

@@ -37,7 +37,7 @@ fn command(verb: &str, stack: &str, description: &Json) -> Json {
 async fn apply(world: &World, stack: &str, description: &Json) -> FormaResult {
     let result: FormaResult = read(world.post("/commands", command("apply", stack, description)).await);
     let id = result.command_id.as_deref().expect("a command was started");
-    world.control.operations().wait(&id.into()).await.expect("it ends");
+    world.control.operations.wait(&id.into()).await.expect("it ends");
     result
 }
 

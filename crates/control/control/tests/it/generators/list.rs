@@ -5,7 +5,7 @@ use crate::effects::allow;
 use formwork_control::{ListedGenerator, Principal};
 
 async fn listed(world: &World, caller: &Principal) -> ListedGenerator {
-    world.control.formae().generators(caller, None, None).await.unwrap().remove(0)
+    world.control.formae.generators(caller, None, None).await.unwrap().remove(0)
 }
 
 #[tokio::test(start_paused = true)]
@@ -36,5 +36,5 @@ async fn a_caller_learns_nothing_of_other_stacks_and_causes_no_read() {
     let generator = listed(&world, &world.developer(&[allow("stacks:ListStacks", "stack:a")])).await;
     assert_eq!((generator.users.len(), generator.hidden_users, generator.obstacles), (3, 1, None));
     assert_eq!(world.provider.calls(Operation::Read), reads);
-    assert!(world.control.formae().generators(&world.developer(&[]), None, None).await.unwrap().is_empty());
+    assert!(world.control.formae.generators(&world.developer(&[]), None, None).await.unwrap().is_empty());
 }

@@ -192,18 +192,18 @@ pub(crate) fn rollback_to(to: OperationId) -> RollBack {
 }
 
 async fn rotate(world: &World) -> Result<OperationStatus, ControlError> {
-    let operation = world.control.formae().rotate(&world.admin, &rotation()).await?.operation.unwrap();
+    let operation = world.control.formae.rotate(&world.admin, &rotation()).await?.operation.unwrap();
     Ok(status(world, &operation).await)
 }
 
 async fn status(world: &World, operation: &OperationId) -> OperationStatus {
-    world.control.operations().wait(operation).await.unwrap();
-    world.control.operations().record(&world.admin, operation).await.unwrap().status
+    world.control.operations.wait(operation).await.unwrap();
+    world.control.operations.record(&world.admin, operation).await.unwrap().status
 }
 
 /// One check of a server's schedules, with the end of what it starts.
 async fn check(world: &World, timers: &mut RotationTimers) -> Vec<PolicyAction> {
-    let actions = world.control.rotation_schedules().rotate_due(timers, |_| json!({})).await.unwrap();
+    let actions = world.control.rotation_schedules.rotate_due(timers, |_| json!({})).await.unwrap();
     for action in &actions {
         if let Ok(operation) = &action.outcome {
             status(world, operation).await;
@@ -213,7 +213,7 @@ async fn check(world: &World, timers: &mut RotationTimers) -> Vec<PolicyAction> 
 }
 
 async fn is_up_to_date(world: &World, declared: Json) -> bool {
-    !world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap().changes_anything()
+    !world.control.formae.plan(&world.admin, &world.request(declared)).await.unwrap().changes_anything()
 }
 
 fn fail_update(world: &World, label: &str) {
@@ -232,7 +232,7 @@ async fn a_value_is_drawn_once_and_a_rotation_reaches_every_user() {
     assert!(is_up_to_date(&world, with_generator(&json!({}))).await);
 
     let preview =
-        world.control.formae().rotate(&world.admin, &Rotate { simulate: true, ..rotation() }).await.unwrap();
+        world.control.formae.rotate(&world.admin, &Rotate { simulate: true, ..rotation() }).await.unwrap();
     let text = serde_json::to_string(&*preview.planned.plan).unwrap();
     assert!(
         text.contains("is rotated on request") && !text.contains(&first) && !text.contains("hidden-host"),
@@ -265,7 +265,7 @@ async fn an_apply_rotates_a_generator_that_is_due_and_says_why() {
     assert!(is_up_to_date(&world, with_generator(&hourly())).await);
     sleep(2 * MINUTE).await;
     let planned =
-        world.control.formae().plan(&world.admin, &world.request(with_generator(&hourly()))).await.unwrap();
+        world.control.formae.plan(&world.admin, &world.request(with_generator(&hourly()))).await.unwrap();
     assert!(
         serde_json::to_string(&*planned.plan).unwrap().contains("is due for rotation since 2027-01-15T09:00")
     );
@@ -312,7 +312,7 @@ async fn a_failed_rotation_is_finished_with_the_same_value_although_the_next_is_
 async fn a_scheduled_rotation_waits_for_approval_in_a_review() {
     let world = applied(&hourly()).await;
     let first = password(&world);
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     reviews.require(&world.admin, None, "b", Requirement::default()).await.unwrap();
     sleep(61 * MINUTE).await;
     let mut timers = RotationTimers::default();
@@ -343,7 +343,7 @@ async fn a_saved_draw_is_outdated_by_a_new_indirect_user() {
 
 async fn assert_outdates_saved_draw(bound: Json) {
     let world = applied(&json!({})).await;
-    let reviews = world.control.reviews();
+    let reviews = &world.control.reviews;
     let proposal = Proposal::Apply(world.request(with_generator(&json!({ "length": 40 }))));
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let review = reviews.submit(&world.admin, submission, |_| json!({})).await.unwrap();
@@ -397,7 +397,7 @@ async fn a_rotation_warns_of_a_property_that_keeps_its_value() {
     let mut ignoring = stack("b", &[("far", generated())]);
     ignoring["Resources"][0]["IgnoreChanges"] = json!(["value"]);
     world.apply(ignoring).await.unwrap();
-    let applied = world.control.formae().rotate(&world.admin, &rotation()).await.unwrap();
+    let applied = world.control.formae.rotate(&world.admin, &rotation()).await.unwrap();
     assert!(format!("{:?}", applied.planned.warnings).contains("`far.value` keeps an earlier value"));
     world.succeeds(&applied.operation.unwrap()).await;
     assert_eq!(value(&world, "far"), first);
@@ -417,7 +417,7 @@ async fn a_rotation_overwrites_no_drift_and_leaves_nobody_out() {
 #[tokio::test(start_paused = true)]
 async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
     let (world, _) = world_with_store().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let to = formae
         .apply(&world.admin, world.request(with_generator(&hourly())))
         .await
@@ -446,7 +446,7 @@ async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
 #[tokio::test(start_paused = true)]
 async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed() {
     let (world, _) = world_with_store().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let applied = formae.apply(&world.admin, world.request(with_generator(&hourly()))).await.unwrap();
     let to = applied.operation.unwrap();
     world.succeeds(&to).await;
@@ -492,7 +492,7 @@ async fn a_damaged_row_stops_no_schedule_of_another_stack_or_project() {
     for name in ["second", "third"] {
         world.apply(stack("0", &[(&format!("broken-before-{name}"), json!("plain"))])).await.unwrap();
         world.apply(add_generator(stack("a", &[(name, generated())]), &hourly())).await.unwrap();
-        world.project = world.control.projects().create(&world.admin, name).await.unwrap().id;
+        world.project = world.control.projects.create(&world.admin, name).await.unwrap().id;
         world.admin.default_project = Some(world.project.clone());
     }
     let before = ["second", "third"].map(|name| value(&world, name));
@@ -517,7 +517,7 @@ async fn the_schedule_of_a_restored_backup_waits_for_an_admin() {
         sleep(61 * MINUTE).await;
         let mut timers = RotationTimers::default();
         assert!(check(&world, &mut timers).await.is_empty());
-        world.control.restored_work().decide(&world.admin, verdict, None).await.unwrap();
+        world.control.restored_work.decide(&world.admin, verdict, None).await.unwrap();
         assert_eq!(check(&world, &mut timers).await.len(), usize::from(verdict == RestoreDecision::Resume));
 
         sleep(MINUTE).await;
@@ -543,11 +543,11 @@ async fn a_rotation_warns_of_a_secret_that_a_patch_has_replaced() {
     let world = applied(&json!({})).await;
     let mut patch = world.request(stack("a", &[("url", json!("temporary"))]));
     patch.mode = formwork_core_model::Mode::Patch;
-    let operation = world.control.formae().apply(&world.admin, patch).await.unwrap().operation.unwrap();
+    let operation = world.control.formae.apply(&world.admin, patch).await.unwrap().operation.unwrap();
     assert_eq!(status(&world, &operation).await, OperationStatus::Succeeded);
 
     let request = Rotate { simulate: true, ..rotation() };
-    let warnings = world.control.formae().rotate(&world.admin, &request).await.unwrap().planned.warnings;
+    let warnings = world.control.formae.rotate(&world.admin, &request).await.unwrap().planned.warnings;
     assert!(
         warnings.iter().any(|warning| warning.message.starts_with("`url` has a patched secret")),
         "{warnings:?}"

@@ -16,7 +16,7 @@ async fn postponed_for(world: &World, caller: &Principal, options: RequestOption
     sleep(61 * MINUTE).await;
     let mut request = world.request(edited());
     request.options = options;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     request.options.plan_hash = Some(formae.plan(caller, &request).await.unwrap().hash);
     let applied = formae.apply(caller, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
@@ -37,7 +37,7 @@ async fn a_user_in_another_environment_postpones_it_until_the_hint_is_followed()
         ..RequestOptions::default()
     };
     let world = applied(&hourly()).await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let mut request = world.request(stack("c", &[("live", generated())]));
     request.options = within("prod");
     world.succeeds(&formae.apply(&world.admin, request).await.unwrap().operation.unwrap()).await;
@@ -60,7 +60,7 @@ async fn drift_in_another_stack_postpones_it() {
 #[tokio::test(start_paused = true)]
 async fn another_stacks_approval_postpones_it() {
     let world = applied(&hourly()).await;
-    world.control.reviews().require(&world.admin, None, "b", Requirement::default()).await.unwrap();
+    world.control.reviews.require(&world.admin, None, "b", Requirement::default()).await.unwrap();
     assert!(postponed(&world).await.contains("--submit"));
 }
 

@@ -27,7 +27,7 @@ async fn fail_role(world: &World, way: &str, declared: &Json) {
         }
         _ => {
             let request = world.request(declared.clone());
-            let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+            let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
             status(world, &applied.operation.unwrap()).await
         }
     };
@@ -71,7 +71,7 @@ async fn a_service_that_reads_from_the_holder_comes_after_it_and_is_listed_with_
     let world = world_of(&add_generator(with_file("a", &things), &json!({}))).await;
     fail_update(&world, "file");
     assert_eq!(rotate(&world).await.unwrap(), OperationStatus::Failed);
-    let listed = world.control.formae().generators(&world.admin, None, None).await.unwrap().remove(0);
+    let listed = world.control.formae.generators(&world.admin, None, None).await.unwrap().remove(0);
     let users: Vec<_> = listed.users.iter().map(|user| (user.label.as_str(), user.has_older_value)).collect();
     assert_eq!(users, [("file", true), ("reader", true), ("role", false)]);
 
@@ -91,7 +91,7 @@ async fn a_holder_gets_the_first_value_only_once_a_new_service_has_accepted_it()
         let refusal = How::Refuse(OperationErrorCode::AlreadyExists, "no".to_owned());
         world.provider.next(Operation::Create, "role", refusal);
         let applied =
-            world.control.formae().apply(&world.admin, world.request(declared.clone())).await.unwrap();
+            world.control.formae.apply(&world.admin, world.request(declared.clone())).await.unwrap();
         assert_eq!(status(&world, &applied.operation.unwrap()).await, OperationStatus::Failed);
         let published: Vec<_> = world.provider.names().iter().map(|name| value(&world, name)).collect();
         assert_eq!(published, if has_file { vec!["by hand"] } else { Vec::new() });

@@ -51,7 +51,7 @@ async fn a_new_service_does_not_inherit_the_password_of_a_removed_one() {
     world.apply(pairs(&[("old", "p")])).await.unwrap();
     let before = value(&world, "old");
     let applied =
-        world.control.formae().apply(&world.admin, world.request(pairs(&[("new", "q")]))).await.unwrap();
+        world.control.formae.apply(&world.admin, world.request(pairs(&[("new", "q")]))).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
     assert_ne!(value(&world, "new"), before);
     let mut hints = applied.planned.warnings.iter().filter_map(|warning| warning.hint.as_ref());
@@ -63,7 +63,7 @@ async fn a_user_that_gets_another_generator_is_listed_once() {
     let (world, _) = world_with_store().await;
     world.apply(pairs(&[("one", "password")])).await.unwrap();
     let request = world.request(add_generator(pairs(&[("one", "second")]), &json!({})));
-    let mut changes = world.control.formae().plan(&world.admin, &request).await.unwrap().changes;
+    let mut changes = world.control.formae.plan(&world.admin, &request).await.unwrap().changes;
     changes.retain(|change| change.logical_id == "one" && !change.details.shown_action.is_unchanged());
     assert_eq!(changes.len(), 1);
 }
@@ -90,7 +90,7 @@ fn unused(generator: &str) -> Json {
 #[tokio::test(start_paused = true)]
 async fn a_generator_without_users_needs_a_decision_except_in_a_rollback() {
     let (world, _) = world_with_store().await;
-    let formae = world.control.formae();
+    let formae = &world.control.formae;
     let first = formae.apply(&world.admin, world.request(unused("p"))).await.unwrap().operation.unwrap();
     world.succeeds(&first).await;
     let mut edited = unused("q");

@@ -40,8 +40,7 @@ impl Scene {
     async fn try_apply(&self, forma: Json, change: impl FnOnce(&mut ApplyForma)) -> Result<(), ControlError> {
         let mut request = self.world.request(forma);
         change(&mut request);
-        if let Some(operation) =
-            self.world.control.formae().apply(&self.world.admin, request).await?.operation
+        if let Some(operation) = self.world.control.formae.apply(&self.world.admin, request).await?.operation
         {
             self.world.succeeds(&operation).await;
         }
@@ -53,7 +52,7 @@ impl Scene {
         options.source.project = project.map(str::to_owned);
         let what = DestroySelector::Stack(stack.to_owned());
         let request = DestroyForma { project_id: None, what, simulate: false, options };
-        let destroyed = self.world.control.formae().destroy(&self.world.admin, &request).await?;
+        let destroyed = self.world.control.formae.destroy(&self.world.admin, &request).await?;
         self.world.succeeds(&destroyed.operation.unwrap()).await;
         Ok(())
     }
@@ -145,7 +144,7 @@ async fn a_saved_plan_runs_only_at_the_address_that_it_was_made_for() {
     scene.switch_to("dev");
     scene.apply(stack_at("shop", &json!({}), &admins())).await;
     scene.copy("dev", "prod");
-    let formae = scene.world.control.formae();
+    let formae = &scene.world.control.formae;
     let request = scene.world.request(stack_at("shop", &json!({}), &json!({})));
     let (_, text) = formae.seal_plan(&scene.world.admin, &request).await.sealed();
 

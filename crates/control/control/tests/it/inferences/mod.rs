@@ -205,8 +205,8 @@ async fn only_a_named_delete_runs_before_a_create() {
     let World { control, admin, .. } = &scene.world;
     let seated = |label: &str| shop(&json!({ label: { "group": label, "members": ["m"], "seat": "1" } }));
     scene.apply(seated("old")).await;
-    let failed = control.formae().apply(admin, scene.world.request(seated("new"))).await.unwrap();
-    control.operations().wait(&failed.operation.unwrap()).await.unwrap();
+    let failed = control.formae.apply(admin, scene.world.request(seated("new"))).await.unwrap();
+    control.operations.wait(&failed.operation.unwrap()).await.unwrap();
     assert_eq!(scene.members(), ["one/old/m"]);
     let first = |label: &str| {
         let mut forma = seated("new");
@@ -249,7 +249,7 @@ async fn a_session_name_is_no_change_but_a_role_is() {
     scene.apply(assuming("deploy", "first")).await;
     for (role, is_change) in [("deploy", false), ("admin", true)] {
         let planned =
-            control.formae().plan(admin, &scene.world.request(assuming(role, "second"))).await.unwrap();
+            control.formae.plan(admin, &scene.world.request(assuming(role, "second"))).await.unwrap();
         assert_eq!(planned.plan.steps.iter().any(|step| step.action.has_effect()), is_change);
     }
 }

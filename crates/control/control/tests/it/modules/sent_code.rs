@@ -34,7 +34,7 @@ impl Server {
     }
 
     async fn send(&self, caller: &Principal, code: &str) -> Result<(), ControlError> {
-        let packages = self.control.sent_code();
+        let packages = &self.control.sent_code;
         let upload = packages.offer(caller, None, &sha256_hex(code.as_bytes()), "here").await?;
         packages.store(upload.unwrap(), Secret::new(code.into())).await
     }
@@ -51,29 +51,29 @@ impl Server {
     async fn send_and_apply(&self, code: &str) {
         self.send(&self.sender(), code).await.unwrap();
         let applied =
-            self.control.formae().apply(&self.sender(), self.calling("a", "here", code)).await.unwrap();
+            self.control.formae.apply(&self.sender(), self.calling("a", "here", code)).await.unwrap();
         self.succeeds(applied.operation).await;
     }
 
     /// Plans a request. If that is refused, the plugin must not have been asked.
     async fn preview(&self, caller: &Principal, request: ApplyForma) -> Result<(), ControlError> {
         self.runner.calls().runs.clear();
-        let planned = self.control.formae().plan(caller, &request).await;
+        let planned = self.control.formae.plan(caller, &request).await;
         assert_eq!(self.runner.calls().runs.is_empty(), planned.is_err());
         planned.map(drop)
     }
 
     async fn require_approval(&self) {
-        self.control.reviews().require(&self.admin, None, "a", Requirement::default()).await.unwrap();
+        self.control.reviews.require(&self.admin, None, "a", Requirement::default()).await.unwrap();
     }
 
     async fn kept_after(&self, days: u64, codes: &[&'static str]) -> Vec<&'static str> {
         tokio::time::advance(Duration::from_secs(days * 24 * 60 * 60)).await;
-        self.control.sent_code().prune().await.unwrap();
+        self.control.sent_code.prune().await.unwrap();
         let mut kept = Vec::new();
         for code in codes {
             let package =
-                self.control.sent_code().open(&self.project, &sha256_hex(code.as_bytes())).await.unwrap();
+                self.control.sent_code.open(&self.project, &sha256_hex(code.as_bytes())).await.unwrap();
             kept.extend(package.map(|_| *code));
         }
         kept
@@ -168,7 +168,7 @@ async fn only_packages_that_nothing_uses_are_pruned() {
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     server
         .control
-        .reviews()
+        .reviews
         .submit(&server.sender(), submission, |_| sha256_hex(b"in review").into())
         .await
         .unwrap();

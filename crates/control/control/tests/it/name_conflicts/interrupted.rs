@@ -13,7 +13,7 @@ impl Scene {
         self.disk.files().stall = Some(stall);
         let operation = self.start(forma).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        self.world.control.instance().shutdown(Duration::ZERO).await;
+        self.world.control.instance.shutdown(Duration::ZERO).await;
         self.disk.files().stall = None;
         self.world.control =
             open("unused", self.store.clone(), self.clock.clone(), plugins(&self.disk)).await.0;
@@ -21,7 +21,7 @@ impl Scene {
     }
 
     async fn resume(&self) {
-        assert_eq!(self.world.control.instance().recover(&|_| true).await.unwrap().len(), 1);
+        assert_eq!(self.world.control.instance.recover(&|_| true).await.unwrap().len(), 1);
     }
 
     async fn add_y_to_prod(&self) {

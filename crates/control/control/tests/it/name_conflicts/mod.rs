@@ -79,7 +79,7 @@ impl Scene {
 
     async fn start(&self, forma: Json) -> OperationId {
         let World { control, admin, .. } = &self.world;
-        control.formae().apply(admin, self.world.request(forma)).await.unwrap().operation.unwrap()
+        control.formae.apply(admin, self.world.request(forma)).await.unwrap().operation.unwrap()
     }
 
     async fn create_formation(&self, template: TemplateInput) -> StackId {
@@ -92,7 +92,7 @@ impl Scene {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let created = self.world.control.formations().create(&self.world.admin, request).await.unwrap();
+        let created = self.world.control.formations.create(&self.world.admin, request).await.unwrap();
         self.world.succeeds(&created.operation).await;
         created.formation
     }
@@ -101,13 +101,13 @@ impl Scene {
         let World { control, admin, .. } = &self.world;
         let request = UpdateFormation { template: Some(template), ..UpdateFormation::default() };
         self.world
-            .succeeds(&control.formations().update(admin, formation, request).await.unwrap().operation)
+            .succeeds(&control.formations.update(admin, formation, request).await.unwrap().operation)
             .await;
     }
 
     /// The message of the failure that an operation ends with.
     async fn failure(&self, operation: &OperationId) -> String {
-        let operations = self.world.control.operations();
+        let operations = &self.world.control.operations;
         operations.wait(operation).await.unwrap();
         operations.record(&self.world.admin, operation).await.unwrap().failure.unwrap().message
     }
@@ -131,7 +131,7 @@ async fn no_create_or_replacement_overwrites_the_object_of_another_stack() {
     let world = &scene.world;
     for type_name in [PLAIN, PRIVATE] {
         let dev = site("a-dev", "one", &[(type_name, "own", "x", "test")]);
-        let previewed = refusal(world.control.formae().plan(&world.admin, &world.request(dev.clone())).await);
+        let previewed = refusal(world.control.formae.plan(&world.admin, &world.request(dev.clone())).await);
         assert!(
             previewed.contains("it would overwrite the object of `ledger` in stack `prod`"),
             "{previewed}"
@@ -159,8 +159,8 @@ async fn a_create_is_in_the_region_of_its_target_unless_it_names_one() {
         scene.world.request(dev)
     };
     let World { control, admin, .. } = &scene.world;
-    refusal(control.formae().plan(admin, &dev("east")).await);
-    control.formae().plan(admin, &dev("west")).await.unwrap();
+    refusal(control.formae.plan(admin, &dev("east")).await);
+    control.formae.plan(admin, &dev("west")).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -172,7 +172,7 @@ async fn a_read_decides_if_only_one_target_has_a_scope() {
         dev
     };
     let World { control, admin, .. } = &scene.world;
-    let warnings = control.formae().plan(admin, &scene.world.request(dev("x"))).await.unwrap().warnings;
+    let warnings = control.formae.plan(admin, &scene.world.request(dev("x"))).await.unwrap().warnings;
     assert!(warnings[0].message.ends_with("if both are in one place"), "{warnings:?}");
     scene.world.apply(dev("y")).await.unwrap();
     refusal(scene.world.apply(dev("x")).await);
@@ -183,10 +183,10 @@ async fn a_saved_plan_overwrites_no_object_that_was_created_since() {
     let scene = Scene::new().await;
     let World { control, admin, .. } = &scene.world;
     let request = scene.world.request(site("dev", "one", &[(PLAIN, "own", "y", "test")]));
-    let (_, text) = control.formae().seal_plan(admin, &request).await.sealed();
+    let (_, text) = control.formae.seal_plan(admin, &request).await.sealed();
     scene.world.apply(site("other", "one", &[(PLAIN, "own", "y", "other")])).await.unwrap();
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    refusal(control.formae().apply_plan_file(admin, file).await);
+    refusal(control.formae.apply_plan_file(admin, file).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -239,7 +239,7 @@ async fn a_relative_path_may_be_replaced_in_each_of_two_directories() {
     scene.disk.files().directory = "elsewhere/";
     world.apply(config("second", "1")).await.unwrap();
     let edit = world.request(config("second", "2"));
-    let warnings = world.control.formae().plan(&world.admin, &edit).await.unwrap().warnings;
+    let warnings = world.control.formae.plan(&world.admin, &edit).await.unwrap().warnings;
     assert!(
         warnings.iter().any(|warning| warning.message.ends_with("if both are in one place")),
         "{warnings:?}"
@@ -280,13 +280,13 @@ async fn a_template_neither_overwrites_an_object_nor_loses_one_with_its_type() {
         on_failure: OnFailure::Continue,
         options: RequestOptions::default(),
     };
-    refusal(control.formations().create(admin, creation("x")).await.map(drop));
-    let created = control.formations().create(admin, creation("y")).await.unwrap();
+    refusal(control.formations.create(admin, creation("x")).await.map(drop));
+    let created = control.formations.create(admin, creation("y")).await.unwrap();
     scene.world.succeeds(&created.operation).await;
     let retype = async |type_name: &str| {
         let request =
             UpdateFormation { template: Some(template(type_name, "y")), ..UpdateFormation::default() };
-        control.formations().update(admin, &created.formation, request).await.unwrap().operation
+        control.formations.update(admin, &created.formation, request).await.unwrap().operation
     };
     scene.world.succeeds(&retype(PRIVATE).await).await;
     assert_eq!(scene.values(), json!({ "one/x": "live", "one/y": "templated" }));
@@ -312,7 +312,7 @@ async fn a_rollback_deletes_no_object_that_a_create_took_over() {
         options: RequestOptions::default(),
     };
     request.options.force = true;
-    let partial = world.control.formae().roll_back(&world.admin, &request).await.unwrap();
+    let partial = world.control.formae.roll_back(&world.admin, &request).await.unwrap();
     let warnings = &partial.planned.warnings;
     assert!(
         warnings.iter().any(|warning| warning.message.contains("`old` is not rolled back")),
@@ -321,11 +321,11 @@ async fn a_rollback_deletes_no_object_that_a_create_took_over() {
     world.succeeds(&partial.operation.unwrap()).await;
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1", "two/old": "1" }));
     let omitting = world.request(site("dev", "two", &all[..1]));
-    let stopped = world.control.formae().apply(&world.admin, omitting).await.unwrap_err();
+    let stopped = world.control.formae.apply(&world.admin, omitting).await.unwrap_err();
     assert!(stopped.diagnostics[0].message.contains("which an undo has kept"), "{stopped:?}");
 
     request.force.push("old".to_owned());
-    let confirmed = world.control.formae().roll_back(&world.admin, &request).await.unwrap();
+    let confirmed = world.control.formae.roll_back(&world.admin, &request).await.unwrap();
     world.succeeds(&confirmed.operation.unwrap()).await;
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1" }));
 }
@@ -341,7 +341,7 @@ async fn an_object_that_a_retained_one_may_be_inside_is_kept() {
         json!({ "$res": true, "$label": "outer", "$type": PLAIN, "$stack": "dev", "$property": "copy" });
     world.apply(dev).await.unwrap();
     let request = world.request(site("dev", "two", &[(PLAIN, "c", "c", "1")]));
-    let warnings = world.control.formae().plan(&world.admin, &request).await.unwrap().warnings;
+    let warnings = world.control.formae.plan(&world.admin, &request).await.unwrap().warnings;
     assert_eq!(warnings[0].message, "`outer` is kept, because `inner` stays and uses it");
     let before = scene.values();
     world.apply(site("dev", "two", &[(PLAIN, "c", "c", "1")])).await.unwrap();
@@ -363,9 +363,9 @@ async fn a_destroy_reports_no_delete_of_an_object_that_it_does_not_find() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let operation = control.formae().destroy(admin, &request).await.unwrap().operation.unwrap();
+    let operation = control.formae.destroy(admin, &request).await.unwrap().operation.unwrap();
     scene.world.succeeds(&operation).await;
-    let events = control.operations().events(admin, &operation, 0, 100).await.unwrap();
+    let events = control.operations.events(admin, &operation, 0, 100).await.unwrap();
     let notes: Vec<String> = events.into_iter().filter_map(|event| event.subject.and(event.note)).collect();
     assert_eq!(notes, ["forgotten, because the object was not found"; 2]);
 }
@@ -387,11 +387,11 @@ async fn an_old_object_that_may_be_the_new_one_is_reported_and_stays() {
     let formation = scene.create_formation(template(NAMED[0], "y")).await;
     let request =
         || UpdateFormation { template: Some(template(NAMED[2], "y")), ..UpdateFormation::default() };
-    let deploy = control.formations().update(admin, &formation, request()).await.unwrap();
+    let deploy = control.formations.update(admin, &formation, request()).await.unwrap();
     let failure = scene.failure(&deploy.operation).await;
     assert!(failure.contains("could not be deleted"), "{failure}");
     assert_eq!(scene.disk.files().values.len(), 3);
-    let refused = refusal(control.formations().update(admin, &formation, request()).await.map(drop));
+    let refused = refusal(control.formations.update(admin, &formation, request()).await.map(drop));
     assert!(refused.contains("apply once with `Key` retained"), "{refused}");
 }
 
@@ -412,7 +412,7 @@ async fn a_revision_deletes_no_object_that_a_create_took_over() {
     let formation = scene.create_formation(template(PLAIN, "y")).await;
     let revert = async || {
         let request = UpdateFormation { revision: Some(1), ..UpdateFormation::default() };
-        control.formations().update(admin, &formation, request).await.map(|deploy| deploy.operation)
+        control.formations.update(admin, &formation, request).await.map(|deploy| deploy.operation)
     };
     // The create of the new type takes over only the formation's own file.
     scene.deploy(&formation, template(PRIVATE, "y")).await;
@@ -441,7 +441,7 @@ async fn a_rollback_returns_to_the_type_whose_object_a_create_took_over() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let applied = world.control.formae().roll_back(&world.admin, &request).await.unwrap();
+    let applied = world.control.formae.roll_back(&world.admin, &request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1" }));
 }

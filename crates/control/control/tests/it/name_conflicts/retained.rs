@@ -61,7 +61,7 @@ async fn a_resource_that_stays_retained_may_change_its_object_after_a_warning() 
     let world = &scene.world;
     world.apply(retaining(&[KEPT])).await.unwrap();
     let edit = retaining(&[(PLAIN, "a", "y", "new")]);
-    let planned = world.control.formae().plan(&world.admin, &world.request(edit.clone())).await.unwrap();
+    let planned = world.control.formae.plan(&world.admin, &world.request(edit.clone())).await.unwrap();
     assert!(planned.warnings[0].message.ends_with("and may overwrite it"), "{:?}", planned.warnings);
     world.apply(edit).await.unwrap();
     assert_eq!(scene.values()["two/y"], "new");
@@ -75,7 +75,7 @@ async fn a_retained_object_that_is_gone_frees_its_name() {
     let World { control, admin, .. } = &scene.world;
     let mut request = scene.world.request(dev(&[(PLAIN, "b", "y", "new")]));
     request.options.force = true;
-    let operation = control.formae().apply(admin, request).await.unwrap().operation.unwrap();
+    let operation = control.formae.apply(admin, request).await.unwrap().operation.unwrap();
     scene.world.succeeds(&operation).await;
     assert_eq!(scene.values()["two/y"], "new");
 }

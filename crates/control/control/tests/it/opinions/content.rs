@@ -26,7 +26,7 @@ fn change_by_hand(scene: &Scene, attribute: &str) {
 }
 
 async fn drift(scene: &Scene) -> StackDrift {
-    scene.control.drift_reports().stack(&scene.admin, Some(&scene.project), "s").await.unwrap()
+    scene.control.drift_reports.stack(&scene.admin, Some(&scene.project), "s").await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -50,13 +50,13 @@ async fn changed_content_outlasts_other_edits_and_stops_only_its_overwrite() {
         assert!(report.has_drifted() && report.computed.is_empty(), "{name}");
     }
     let release = || scene.request(&thing("renamed", "second"));
-    let refused = scene.control.formae().apply(&scene.admin, release()).await;
+    let refused = scene.control.formae.apply(&scene.admin, release()).await;
     assert_eq!(refused.err().map(|error| error.code), Some(ErrorCode::Drifted));
 
     let mut forced = release();
     forced.options.force = true;
-    let operation = scene.control.formae().apply(&scene.admin, forced).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, forced).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     assert!(!drift(&scene).await.has_drifted());
 }
 
@@ -75,7 +75,7 @@ async fn a_forced_replacement_overwrites_changed_content() {
     change_by_hand(&scene, "version");
     let mut forced = scene.request(&json!({ "a": { "name": "api", "value": "first", "zone": "south" } }));
     forced.options.force = true;
-    let operation = scene.control.formae().apply(&scene.admin, forced).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, forced).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.object("api")["zone"], "south");
 }

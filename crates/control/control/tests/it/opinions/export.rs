@@ -33,7 +33,7 @@ impl Scene {
     async fn start_forma(&self, forma: Json) -> formwork_core_model::OperationId {
         let request =
             World::reconciling(formwork_forma_model::wire::from_json(forma, &self.project).unwrap());
-        self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap()
+        self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap()
     }
 
     async fn export(&self, stack: &str, statements: &[Json]) -> Result<Vec<String>, ControlError> {
@@ -41,7 +41,7 @@ impl Scene {
         let layer = Layer::Policies(vec![Policy { id: "p".to_owned(), document: Some(Arc::new(document)) }]);
         let subject = Arc::new(Subject::new(layer));
         let caller = Principal { actor: "leaver".into(), role: Role::User, subject, ..self.admin.clone() };
-        Ok(self.control.state().export(&caller, None, stack, Some(SPY)).await?.notes)
+        Ok(self.control.state.export(&caller, None, stack, Some(SPY)).await?.notes)
     }
 }
 
@@ -50,10 +50,10 @@ impl Scene {
 async fn an_export_gives_only_the_secrets_that_its_caller_may_read_and_is_audited() {
     let own = json!({ "a": { "name": "a" } });
     let scene = Scene::with(&own).await;
-    scene.control.operations().wait(&scene.start_forma(with_token(&own)).await).await.unwrap();
+    scene.control.operations.wait(&scene.start_forma(with_token(&own)).await).await.unwrap();
     let borrower = with_token(&json!({ "b": { "name": "b", "key": to("a", "token") } }));
     let borrower = with(with(borrower, "/Stacks/0/Label", "t".into()), "/Resources/0/Stack", "t".into());
-    scene.control.operations().wait(&scene.start_forma(borrower).await).await.unwrap();
+    scene.control.operations.wait(&scene.start_forma(borrower).await).await.unwrap();
     scene.calls();
 
     let lists = allow("stacks:ListStacks", "stack:*");
@@ -74,7 +74,7 @@ async fn an_export_gives_only_the_secrets_that_its_caller_may_read_and_is_audite
     );
     assert_eq!(scene.calls(), [""; 0]);
 
-    let log = scene.control.audit_log().entries(&scene.admin, None, 100, 0).await.unwrap().items;
+    let log = scene.control.audit_log.entries(&scene.admin, None, 100, 0).await.unwrap().items;
     let allowed = log.iter().rev().filter(|entry| entry.actor == "leaver" && entry.allowed);
     assert_eq!(allowed.map(|entry| entry.subject.as_str()).collect::<Vec<_>>(), ["s", "s", "t"]);
     assert!(!format!("{log:?}").contains("hush-hush"));

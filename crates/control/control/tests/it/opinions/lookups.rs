@@ -45,7 +45,7 @@ impl Scene {
     }
 
     async fn look_up(&self, request: LookUp) -> Result<Lookup, ControlError> {
-        self.control.lookups().read(&self.admin, &request).await
+        self.control.lookups.read(&self.admin, &request).await
     }
 
     fn allowed(&self, action: &str, stacks: &str) -> Principal {
@@ -79,8 +79,8 @@ impl Scene {
     async fn apply_saved(&self, text: &str, simulate: bool) -> Result<(), ControlError> {
         let options = RequestOptions::default();
         let request = ApplyPlanFile { project_id: None, text: text.to_owned(), simulate, options };
-        match self.control.formae().apply_plan_file(&self.admin, request).await?.operation {
-            Some(operation) => self.control.operations().wait(&operation).await,
+        match self.control.formae.apply_plan_file(&self.admin, request).await?.operation {
+            Some(operation) => self.control.operations.wait(&operation).await,
             None => Ok(()),
         }
     }
@@ -97,8 +97,8 @@ impl Scene {
     }
 
     async fn run(&self, request: ApplyForma) {
-        let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
-        self.control.operations().wait(&operation).await.unwrap();
+        let operation = self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap();
+        self.control.operations.wait(&operation).await.unwrap();
         self.calls();
     }
 }
@@ -181,26 +181,25 @@ async fn a_lookup_needs_the_permissions_of_a_reference() {
         (&planner, named("x".into()), "stacks:ApplyStack"),
         (&planner, data(own(), json!({})), "stacks:ApplyStack"),
     ] {
-        let audited =
-            async || scene.control.audit_log().entries(&scene.admin, None, 1, 0).await.unwrap().total;
+        let audited = async || scene.control.audit_log.entries(&scene.admin, None, 1, 0).await.unwrap().total;
         let before = audited().await;
-        let error = scene.control.lookups().read(caller, &request).await.unwrap_err();
+        let error = scene.control.lookups.read(caller, &request).await.unwrap_err();
         assert!(error.code == ErrorCode::Forbidden && error.message.contains(action), "{error}");
         assert!(scene.calls().is_empty() && audited().await > before, "{error}");
     }
-    scene.control.lookups().read(&developer, &data(own(), json!({}))).await.unwrap();
+    scene.control.lookups.read(&developer, &data(own(), json!({}))).await.unwrap();
 
     // A caller who may only plan repeats the lookups that were applied.
     let applied = scene.look_up(named("x".into())).await.unwrap();
     scene.run(scene.evaluated("s", "two", &[&applied])).await;
-    assert_eq!(scene.control.lookups().read(&planner, &named("x".into())).await.unwrap(), applied);
-    assert!(scene.control.lookups().read(&planner, &named("y".into())).await.is_err());
+    assert_eq!(scene.control.lookups.read(&planner, &named("x".into())).await.unwrap(), applied);
+    assert!(scene.control.lookups.read(&planner, &named("y".into())).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_saved_plan_and_a_stack_keep_the_answer() {
     let scene = Scene::with_a().await;
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     let first = scene.look_up(named("x".into())).await.unwrap();
     let (planned, text) =
         formae.seal_plan(&scene.admin, &scene.evaluated("s", "two", &[&first])).await.sealed();
@@ -211,9 +210,9 @@ async fn a_saved_plan_and_a_stack_keep_the_answer() {
     let request =
         ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
     let applied = formae.apply_plan_file(&scene.admin, request).await.unwrap();
-    scene.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    scene.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(applied.planned.lookups, planned.lookups);
-    let recorded = scene.control.lookups().recorded(&scene.admin, &named("x".into())).await.unwrap();
+    let recorded = scene.control.lookups.recorded(&scene.admin, &named("x".into())).await.unwrap();
     assert_eq!(recorded, [("s".to_owned(), first)]);
     assert!(scene.calls().iter().all(|call| !call.starts_with("data")));
 
@@ -233,7 +232,7 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
     assert_eq!(all.values, json!({ "value": "one", "list": [1, 2] }));
     assert_eq!(scene.look_up(outputs("s", json!(["list"]))).await.unwrap().values, json!({ "list": [1, 2] }));
     let by_value = scene.look_up(named(to("a", "value"))).await.unwrap();
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     for (lookup, ending) in [(&all, "this forma changes that stack"), (&by_value, "which this plan changes")]
     {
         let error = formae.plan(&scene.admin, &scene.evaluated("s", "two", &[lookup])).await.unwrap_err();
@@ -264,7 +263,7 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
 async fn a_saved_delete_is_outdated_by_another_answer_but_not_by_another_time() {
     let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
     scene.provider.cloud().clock = Some(tokio::time::Instant::now());
-    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &scene.removing_b().await).await.sealed();
+    let (_, text) = scene.control.formae.seal_plan(&scene.admin, &scene.removing_b().await).await.sealed();
     tokio::time::sleep(std::time::Duration::from_secs(3600)).await;
     scene.assert_follows_region(&text).await;
     assert_eq!(scene.writes(), ["delete b"]);
@@ -274,7 +273,7 @@ async fn a_saved_delete_is_outdated_by_another_answer_but_not_by_another_time() 
 async fn a_saved_replacement_is_outdated_only_by_an_attribute_that_it_refers_to() {
     let declared = |attribute| json!({ "d": { "name": "x" }, "a": { "zone": to("d", attribute) } });
     let scene = Scene::with(&declared("region")).await;
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     "north".clone_into(&mut scene.provider.cloud().region);
     let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("region"))).await.sealed();
     scene.assert_follows_region(&text).await;
@@ -291,8 +290,8 @@ async fn a_plan_does_not_save_a_read_that_its_author_may_not_make() {
     let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
     let request = scene.removing_b().await;
     let planner = scene.allowed("stacks:PlanStack", "*");
-    scene.control.formae().plan(&planner, &request).await.unwrap();
-    let refused = scene.control.formae().seal_plan(&planner, &request).await.unwrap_err();
+    scene.control.formae.plan(&planner, &request).await.unwrap();
+    let refused = scene.control.formae.seal_plan(&planner, &request).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::Forbidden);
 }
 
@@ -303,7 +302,7 @@ async fn a_saved_delete_runs_although_a_source_without_arguments_names_another_c
     removal["Lookups"] = json!([scene.look_up(data("here".into(), json!({}))).await.unwrap()]);
     removal["LookupQuestions"] = json!([{ "target": "here", "arguments": {} }]);
     let request = World::reconciling(wire::from_json(removal, &scene.project).unwrap());
-    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &request).await.sealed();
+    let (_, text) = scene.control.formae.seal_plan(&scene.admin, &request).await.sealed();
     "of another role".clone_into(&mut scene.provider.cloud().region);
     scene.apply_saved(&text, false).await.unwrap();
     assert_eq!(scene.writes(), ["delete b"]);
@@ -317,7 +316,7 @@ fn capabilities(target: Json) -> LookUp {
 async fn capabilities_need_only_the_right_to_plan_and_their_failure_is_an_answer() {
     let scene = Scene::with_a().await;
     let planner = scene.allowed("stacks:PlanStack", "*");
-    let lookups = scene.control.lookups();
+    let lookups = &scene.control.lookups;
     let stored = lookups.read(&planner, &capabilities("here".into())).await.unwrap();
     assert_eq!(stored.values["region"], "", "{stored:?}");
 
@@ -340,7 +339,7 @@ async fn a_planner_may_ask_for_the_outline_of_an_object_but_not_for_its_contents
     let planner = scene.allowed("stacks:PlanStack", "*");
     for (name, is_refused) in [("TF::Target::Outline", false), ("TF::Target::Contents", true)] {
         let request = LookUp { name: name.to_owned(), ..data("here".into(), json!({ "name": "any" })) };
-        let values = scene.control.lookups().read(&planner, &request).await.unwrap().values;
+        let values = scene.control.lookups.read(&planner, &request).await.unwrap().values;
         assert_eq!(values[Lookup::FAILURE].is_string(), is_refused, "{values}");
     }
 }
@@ -359,7 +358,7 @@ async fn no_object_of_a_source_is_deleted_on_a_guess() {
         forma["LookupQuestions"] = json!([{}]);
         World::reconciling(wire::from_json(forma, &scene.project).unwrap())
     };
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     let error = formae.plan(&scene.admin, &without_b("chart")).await.unwrap_err();
     assert!(told(&error).1.starts_with("The plan would delete `b`"), "{error:?}");
 
@@ -383,7 +382,7 @@ async fn no_object_is_deleted_that_a_source_leaves_out_because_it_exists() {
         forma["LookupQuestions"] = json!([{}]);
         World::reconciling(wire::from_json(forma, &scene.project).unwrap())
     };
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     let error = formae.plan(&scene.admin, &without_b("id-2")).await.unwrap_err();
     assert!(told(&error).1.contains("`b`, which the source `chart` leaves out"), "{error:?}");
     formae.plan(&scene.admin, &without_b("id-1")).await.unwrap();

@@ -96,7 +96,7 @@ impl Scene {
     }
 
     async fn plan(&self, resources: &Json) -> Result<PlannedForma, ControlError> {
-        self.control.formae().plan(&self.admin, &self.request(resources)).await
+        self.control.formae.plan(&self.admin, &self.request(resources)).await
     }
 
     /// The changes of a plan, as `action label`.
@@ -109,15 +109,15 @@ impl Scene {
     }
 
     async fn start(&self, resources: &Json) -> Option<OperationId> {
-        self.control.formae().apply(&self.admin, self.request(resources)).await.unwrap().operation
+        self.control.formae.apply(&self.admin, self.request(resources)).await.unwrap().operation
     }
 
     /// Applies the resources. Returns the failure message, if any.
     async fn apply(&self, resources: &Json) -> Option<String> {
         let operation = self.start(resources).await?;
-        self.control.operations().wait(&operation).await.unwrap();
+        self.control.operations.wait(&operation).await.unwrap();
         self.control
-            .operations()
+            .operations
             .record(&self.admin, &operation)
             .await
             .unwrap()
@@ -132,9 +132,8 @@ impl Scene {
             simulate: false,
             options: RequestOptions::default(),
         };
-        let operation =
-            self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap();
-        self.control.operations().wait(&operation).await.unwrap();
+        let operation = self.control.formae.destroy(&self.admin, &request).await.unwrap().operation.unwrap();
+        self.control.operations.wait(&operation).await.unwrap();
     }
 
     /// Drains the recorded calls and returns them sorted.
@@ -274,14 +273,13 @@ async fn private_bytes_survive_failures_and_moves() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let moving =
-        scene.control.state().move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&moving).await.unwrap();
+    let moving = scene.control.state.move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&moving).await.unwrap();
 
     let mut request = scene.request(&json!({ "moved": { "value": "2" }, "b": { "value": "2" } }));
     request.options.force = true;
-    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     let mut writes = scene.writes();
     writes.sort();
     assert_eq!(writes, ["create b", "delete b", "update moved"]);
@@ -294,8 +292,8 @@ async fn a_rollback_deletes_new_and_tainted_objects_with_their_private_bytes() {
     let mut request =
         scene.request(&json!({ "a": {}, "b": {}, "c": { "value": "fails", "key": to("b", "id") } }));
     request.on_failure = formwork_core_model::OnFailure::RollBack;
-    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["create b", "create c", "delete c", "delete b"]);
     assert_eq!((scene.slots().await, scene.provider.cloud().objects.len()), (1, 1));
 }
@@ -307,8 +305,8 @@ async fn a_create_first_replacement_keeps_the_private_bytes_of_both_objects() {
     declared["Resources"][0]["ReplaceOrder"] = json!("createFirst");
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
-    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["create a", "delete a"]);
     assert_eq!((scene.slots().await, scene.provider.cloud().objects.len()), (1, 1));
 }
@@ -400,12 +398,12 @@ async fn a_slow_call_shows_its_status_once_and_is_stopped_by_a_forced_cancel() {
     let scene = Scene::with(&json!({ "a": {} })).await;
     let operation = scene.start(&json!({ "a": {}, "b": { "value": "slow" } })).await.unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;
-    scene.control.operations().cancel(&scene.admin, &operation, true).await.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    scene.control.operations.cancel(&scene.admin, &operation, true).await.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
 
     let events =
-        format!("{:?}", scene.control.operations().events(&scene.admin, &operation, 0, 100).await.unwrap());
+        format!("{:?}", scene.control.operations.events(&scene.admin, &operation, 0, 100).await.unwrap());
     assert_eq!(events.matches("0 of 2 replicas are ready").count(), 1, "{events}");
     assert!(scene.calls().contains(&"cancel ".to_owned()));
     assert_eq!(scene.provider.cloud().receipts.len(), 1, "the receipt stays while the outcome is unknown");
@@ -419,14 +417,14 @@ async fn an_undeclared_change_is_drift_if_the_provider_would_undo_it() {
         let changed = if object["name"] == "a" { "value" } else { "version" };
         object[changed] = json!(7);
     }
-    let report = scene.control.drift_reports().stack(&scene.admin, None, "s").await.unwrap();
+    let report = scene.control.drift_reports.stack(&scene.admin, None, "s").await.unwrap();
     let [drift] = &report.resources[..] else { panic!("{report:?}") };
     assert!(drift.logical_id == "a" && report.has_drifted(), "{drift:?}");
     let request = formwork_control::Synchronize::default();
-    assert_eq!(scene.control.sync().synchronize(&scene.admin, &request).await.unwrap().changed, 1);
+    assert_eq!(scene.control.sync.synchronize(&scene.admin, &request).await.unwrap().changed, 1);
     for mode in [formwork_core_model::Mode::Reconcile, formwork_core_model::Mode::Patch] {
         let request = formwork_control::ApplyForma { mode, ..scene.request(&declared) };
-        let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+        let refused = scene.control.formae.apply(&scene.admin, request).await.unwrap_err();
         assert_eq!(
             refused.diagnostics[0].message,
             "`a.value` was changed since it was last applied: nothing → 7"
@@ -449,7 +447,7 @@ async fn drift_is_found_while_a_target_gets_another_label_or_address() {
     for edited in [relabelled, respelled] {
         let request =
             World::reconciling(formwork_forma_model::wire::from_json(edited, &scene.project).unwrap());
-        let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+        let refused = scene.control.formae.apply(&scene.admin, request).await.unwrap_err();
         assert_eq!(refused.code, formwork_core_model::ErrorCode::Drifted, "{refused:?}");
     }
 }
@@ -462,8 +460,8 @@ async fn a_retained_object_is_not_replaced_by_a_namesake_elsewhere() {
     retained["Resources"][0]["Retain"] = json!(true);
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(retained, &scene.project).unwrap());
-    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    let operation = scene.control.formae.apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
 
     assert_eq!(scene.apply(&in_zone("b", "two")).await, None);
     assert_eq!(scene.writes(), ["create b"]);
@@ -477,8 +475,8 @@ async fn a_whole_number_variable_does_not_block_a_replacement() {
         let mut declared = forma(&json!({ "a": { "zone": zone } }));
         declared["Properties"] = json!({ "n": { "Flag": "n", "Type": "Float", "Value": 3 } });
         let declared = formwork_forma_model::wire::from_json(declared, &scene.project).unwrap();
-        let applied = scene.control.formae().apply(&scene.admin, World::reconciling(declared)).await.unwrap();
-        scene.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+        let applied = scene.control.formae.apply(&scene.admin, World::reconciling(declared)).await.unwrap();
+        scene.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     }
     assert_eq!(scene.writes(), ["delete a", "create a"]);
 }

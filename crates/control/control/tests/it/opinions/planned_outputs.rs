@@ -42,7 +42,7 @@ async fn an_output_has_its_planned_value_unless_it_is_secret_or_unknown() {
         (thing("two", "b"), outputs("two", &json!({ "$unknown": 0 })), true),
     ] {
         let request = scene.with_consumer(&resources, &json!({}));
-        let planned = scene.control.formae().plan_outputs(&scene.admin, &request).await.unwrap();
+        let planned = scene.control.formae.plan_outputs(&scene.admin, &request).await.unwrap();
         assert_eq!(planned.outputs["s"], expected, "{resources}");
         assert_eq!(planned.changed_resources.contains_key("s"), changes, "{resources}");
     }
@@ -59,7 +59,7 @@ async fn a_plan_accepts_only_the_lookups_that_agree_with_its_outputs() {
         (json!({ "value": "two" }), false),
     ] {
         let request = scene.with_consumer(&thing("two", "b"), &looked_up);
-        let planned = scene.control.formae().plan(&scene.admin, &request).await;
+        let planned = scene.control.formae.plan(&scene.admin, &request).await;
         let code = planned.err().map(|error| error.diagnostics[0].precise_code);
         assert_eq!(code, (!agrees).then_some(Some(ErrorCode::LookupTooEarly)), "{looked_up}");
     }

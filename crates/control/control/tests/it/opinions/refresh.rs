@@ -16,7 +16,7 @@ impl Scene {
     /// The calls of a plan, each once.
     async fn calls_of_plan(&self, resources: &Json, refresh: Refresh) -> Vec<String> {
         self.calls();
-        self.control.formae().plan(&self.admin, &self.request_with(resources, refresh)).await.unwrap();
+        self.control.formae.plan(&self.admin, &self.request_with(resources, refresh)).await.unwrap();
         let mut calls = self.calls();
         calls.dedup();
         calls
@@ -40,7 +40,7 @@ async fn only_an_edited_resource_and_those_that_follow_its_values_are_asked_abou
     assert_eq!(scene.calls_of_plan(&resources("2"), Refresh::None).await, ["plan a", "plan c"]);
 
     let changed = scene.request_with(&resources("2"), Refresh::Changed);
-    let hash = scene.control.formae().plan(&scene.admin, &changed).await.unwrap().hash;
+    let hash = scene.control.formae.plan(&scene.admin, &changed).await.unwrap().hash;
     assert_eq!(hash, scene.plan(&resources("2")).await.unwrap().hash);
 }
 
@@ -63,11 +63,6 @@ async fn a_new_provider_is_asked_about_everything_until_an_apply_has_done_so() {
         let calls = scene.calls_of_plan(&resources, Refresh::Changed).await;
         assert_eq!(calls, ["plan a", "plan b", "read a", "read b"]);
     }
-    scene
-        .control
-        .formae()
-        .apply(&scene.admin, scene.request_with(&resources, Refresh::Changed))
-        .await
-        .unwrap();
+    scene.control.formae.apply(&scene.admin, scene.request_with(&resources, Refresh::Changed)).await.unwrap();
     assert_eq!(scene.calls_of_plan(&resources, Refresh::Changed).await, [""; 0]);
 }

@@ -36,9 +36,9 @@ impl Scene {
     }
 
     async fn succeeds_with(&self, request: ApplyForma) {
-        let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
-        self.control.operations().wait(&operation).await.unwrap();
-        assert_eq!(self.control.operations().record(&self.admin, &operation).await.unwrap().failure, None);
+        let operation = self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap();
+        self.control.operations.wait(&operation).await.unwrap();
+        assert_eq!(self.control.operations.record(&self.admin, &operation).await.unwrap().failure, None);
     }
 
     async fn cascading() -> Self {
@@ -106,7 +106,7 @@ async fn an_edit_reaches_its_object_whether_that_is_lost_or_not() {
 #[tokio::test(start_paused = true)]
 async fn a_safeguard_refuses_only_if_its_object_may_be_lost() {
     let scene = Scene::with(&declared("north")).await;
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     for safeguard in ["Protect", "Retain"] {
         for (index, may_be_lost) in [(1, true), (2, true), (3, false), (4, false)] {
             let planned =
@@ -136,7 +136,7 @@ async fn a_loss_in_a_failed_apply_is_no_drift() {
 #[tokio::test(start_paused = true)]
 async fn a_saved_plan_does_not_take_a_later_change_for_its_own() {
     let scene = Scene::with(&declared("north")).await;
-    let formae = scene.control.formae();
+    let formae = &scene.control.formae;
     let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("south"))).await.sealed();
     scene.provider.cloud().objects.values_mut().find(|object| object["name"] == "member").unwrap()["value"] =
         json!("hotfix");
@@ -153,7 +153,7 @@ async fn a_repair_overwrites_no_other_change_that_is_made_meanwhile() {
     let operation = scene.start(&declared("south")).await.unwrap();
     scene.provider.cloud().objects.values_mut().find(|object| object["name"] == "member").unwrap()["name"] =
         json!("hotfix");
-    scene.control.operations().wait(&operation).await.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["delete a", "create a"]);
 }
 
@@ -161,7 +161,7 @@ async fn a_repair_overwrites_no_other_change_that_is_made_meanwhile() {
 async fn a_replacement_in_a_group_stops_for_its_user_in_another_stack() {
     for output in ["outputs.name", "outputs.arn", "outputs.nested", "outputs.path"] {
         let scene = Scene::with_user_of(output).await;
-        let applied = scene.control.formae().apply(&scene.admin, scene.request(&call("south"))).await;
+        let applied = scene.control.formae.apply(&scene.admin, scene.request(&call("south"))).await;
         assert_eq!(applied.err().map(|error| error.code), Some(ErrorCode::StillReferenced), "{output}");
     }
 }
@@ -193,6 +193,6 @@ async fn the_user_of_a_replaced_object_in_a_group_cannot_be_excluded() {
     resources["call"]["zone"] = json!("south");
     let mut request = scene.request(&resources);
     Arc::get_mut(&mut request.forma).unwrap().selection.exclude.push("b".to_owned());
-    let error = scene.control.formae().plan(&scene.admin, &request).await.map(drop).unwrap_err();
+    let error = scene.control.formae.plan(&scene.admin, &request).await.map(drop).unwrap_err();
     assert!(error.message.starts_with("Cannot exclude `b`"), "{error}");
 }

@@ -12,7 +12,7 @@ async fn new_values_of_a_data_source_keep_a_review_and_new_arguments_do_not() {
     let submit = async |name: &str| {
         let proposal = Proposal::Apply(scene.request(&declared("new", name)));
         let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-        scene.control.reviews().submit(&scene.admin, submission, |_| Json::Null).await.unwrap().id
+        scene.control.reviews.submit(&scene.admin, submission, |_| Json::Null).await.unwrap().id
     };
     let id = submit("x").await;
     scene.provider.cloud().region = "north".to_owned();

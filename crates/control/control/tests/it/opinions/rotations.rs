@@ -41,19 +41,19 @@ impl Scene {
 
     async fn apply_with_length(&self, resources: &Json, length: u32) -> Result<(), ControlError> {
         let forma = wire::from_json(with_generator(resources, length), &self.project).unwrap();
-        self.finish(self.control.formae().apply(&self.admin, World::reconciling(forma)).await?).await;
+        self.finish(self.control.formae.apply(&self.admin, World::reconciling(forma)).await?).await;
         Ok(())
     }
 
     async fn rotate(&self) -> Result<(), ControlError> {
-        self.finish(self.control.formae().rotate(&self.admin, &rotation()).await?).await;
+        self.finish(self.control.formae.rotate(&self.admin, &rotation()).await?).await;
         Ok(())
     }
 
     async fn finish(&self, applied: AppliedForma) {
         let operation = applied.operation.unwrap();
-        self.control.operations().wait(&operation).await.unwrap();
-        assert_eq!(self.control.operations().record(&self.admin, &operation).await.unwrap().failure, None);
+        self.control.operations.wait(&operation).await.unwrap();
+        assert_eq!(self.control.operations.record(&self.admin, &operation).await.unwrap().failure, None);
     }
 
     #[track_caller]
@@ -133,7 +133,7 @@ async fn a_dummy_value_carries_no_secret_of_another_stack_for_a_caller_who_may_o
     let planner =
         world.caller("planner", &[allow("stacks:PlanStack", "stack:*"), allow("targets:*", "target:*")]);
     provider.cloud().asked.clear();
-    let warnings = world.control.formae().plan(&planner, &request).await.unwrap().warnings;
+    let warnings = world.control.formae.plan(&planner, &request).await.unwrap().warnings;
     let cause = "you may not have `role` planned, since a secret of";
     assert!(warnings.iter().any(|warning| warning.message.contains(cause)), "{warnings:?}");
     let mut asked = provider.cloud().asked.clone();
@@ -155,7 +155,7 @@ async fn a_generator_follows_a_call_only_if_the_strings_of_its_inputs_stay() {
         let request = World::reconciling(wire::from_json(edited, &scene.project).unwrap());
         let code = scene
             .control
-            .formae()
+            .formae
             .plan(&scene.admin, &request)
             .await
             .err()
@@ -213,15 +213,15 @@ async fn a_data_source_that_reads_the_value_by_name_alone_stops_a_rotation() {
 async fn a_server_finishes_a_rotation_whose_data_source_could_not_be_read() {
     let scene = Scene::with_generator(&read_back(&to("holder", "name"), &to("data", "token"))).await;
     scene.provider.cloud().fails_data = true;
-    let failed = scene.control.formae().rotate(&scene.admin, &rotation()).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&failed).await.unwrap();
+    let failed = scene.control.formae.rotate(&scene.admin, &rotation()).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&failed).await.unwrap();
     let drawn = scene.object("stored")["key"].clone();
     assert_ne!(scene.object("role")["key"], drawn);
 
     scene.provider.cloud().fails_data = false;
     let scheduled =
         formwork_control::Rotate { generator: "s/password".to_owned(), is_scheduled: true, ..rotation() };
-    scene.finish(scene.control.formae().rotate(&scene.admin, &scheduled).await.unwrap()).await;
+    scene.finish(scene.control.formae.rotate(&scene.admin, &scheduled).await.unwrap()).await;
     assert_eq!(scene.object("role")["key"], drawn);
 }
 
@@ -232,19 +232,19 @@ async fn a_server_finishes_a_rotation_that_was_cancelled_before_its_data_source_
     resources["slow"] = json!({ "name": "slow", "value": "slow" });
     resources["data"]["value"] = to("slow", "id");
     let forma = wire::from_json(with_generator(&resources, 40), &scene.project).unwrap();
-    let applied = scene.control.formae().apply(&scene.admin, World::reconciling(forma)).await.unwrap();
+    let applied = scene.control.formae.apply(&scene.admin, World::reconciling(forma)).await.unwrap();
     let operation = applied.operation.unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;
-    scene.control.operations().cancel(&scene.admin, &operation, true).await.unwrap();
-    scene.control.operations().wait(&operation).await.unwrap();
+    scene.control.operations.cancel(&scene.admin, &operation, true).await.unwrap();
+    scene.control.operations.wait(&operation).await.unwrap();
     let drawn = scene.object("stored")["key"].clone();
     assert_ne!(scene.object("role")["key"], drawn);
 
     let scheduled =
         formwork_control::Rotate { generator: "s/password".to_owned(), is_scheduled: true, ..rotation() };
     // The outcome of the cancelled create stays unknown, which does not concern the password.
-    let finishing = scene.control.formae().rotate(&scene.admin, &scheduled).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&finishing).await.unwrap();
+    let finishing = scene.control.formae.rotate(&scene.admin, &scheduled).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&finishing).await.unwrap();
     assert_eq!(scene.object("role")["key"], drawn);
 }
 
@@ -254,8 +254,8 @@ async fn a_holder_that_awaits_a_cleanup_gets_the_next_value() {
     resources["holder"]["name"] = "version".into();
     let scene = Scene::with_generator(&resources).await;
     scene.provider.cloud().fails_data = true;
-    let failed = scene.control.formae().rotate(&scene.admin, &rotation()).await.unwrap().operation.unwrap();
-    scene.control.operations().wait(&failed).await.unwrap();
+    let failed = scene.control.formae.rotate(&scene.admin, &rotation()).await.unwrap().operation.unwrap();
+    scene.control.operations.wait(&failed).await.unwrap();
     let earlier: Vec<Json> =
         scene.provider.cloud().objects.values().map(|held| held["key"].clone()).collect();
 

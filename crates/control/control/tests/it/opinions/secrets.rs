@@ -22,7 +22,7 @@ async fn a_secret_that_was_changed_by_hand_is_drift_until_it_is_declared() {
     let scene = Scene::with(&declared("placeholder", "1")).await;
     scene.provider.cloud().objects.values_mut().next().unwrap()["key"] = TOKEN.into();
     let refused =
-        scene.control.formae().apply(&scene.admin, scene.request(&declared("placeholder", "1"))).await;
+        scene.control.formae.apply(&scene.admin, scene.request(&declared("placeholder", "1"))).await;
     assert_eq!(refused.unwrap_err().code, ErrorCode::Drifted);
 
     assert_eq!(scene.apply(&declared(TOKEN, "2")).await, None);

@@ -70,7 +70,7 @@ async fn a_reference_to_a_new_object_shows_its_declared_value_or_an_unambiguous_
     declared["Resources"].as_array_mut().unwrap().push(namesake);
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
-    let planned = scene.control.formae().plan(&scene.admin, &request).await.unwrap();
+    let planned = scene.control.formae.plan(&scene.admin, &request).await.unwrap();
     let referrer = change(&planned, "b");
     assert_eq!(shown(referrer, "value")[2], json!([{ "text": "logs" }]));
     assert_eq!(shown(referrer, "zone")[2], json!([{ "unknown": format!("s/{THING}/a.id") }]));
@@ -84,7 +84,7 @@ async fn a_cause_names_the_type_of_an_ambiguous_reference() {
     declared["Resources"].as_array_mut().unwrap().push(namesake);
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
-    let planned = scene.control.formae().plan(&scene.admin, &request).await.unwrap();
+    let planned = scene.control.formae.plan(&scene.admin, &request).await.unwrap();
     let cause = change(&planned, "b").cause.as_ref().unwrap();
     assert_eq!(cause.0[0].text, format!("`b.value` follows `s/{THING}/a.id`"));
 }
@@ -105,7 +105,7 @@ async fn an_approved_plan_does_not_match_one_that_reads_with_other_arguments() {
 #[tokio::test(start_paused = true)]
 async fn a_deferred_read_needs_the_approval_of_its_own_stack() {
     let scene = Scene::with(&json!({ "d": { "value": "get" } })).await;
-    scene.control.reviews().require(&scene.admin, None, "s", Requirement::default()).await.unwrap();
+    scene.control.reviews.require(&scene.admin, None, "s", Requirement::default()).await.unwrap();
     let mut elsewhere = to("a", "id");
     elsewhere["$stack"] = json!("open");
     let mut declared = forma(&json!({ "a": {}, "d": { "value": elsewhere } }));
@@ -113,7 +113,7 @@ async fn a_deferred_read_needs_the_approval_of_its_own_stack() {
     declared["Resources"][0]["Stack"] = json!("open");
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
-    let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+    let refused = scene.control.formae.apply(&scene.admin, request).await.unwrap_err();
     assert!(refused.message.starts_with("Approval is required to change `s`"), "{refused:?}");
     assert_eq!(scene.writes(), [""; 0]);
 }

@@ -38,7 +38,7 @@ impl Scene {
     /// A guarded stack on a server that [takes code](Self::taking_code).
     async fn guarded(config: Json) -> Self {
         let scene = Self::taking_code(config).await;
-        scene.control.reviews().require(&scene.admin, None, "s", Requirement::default()).await.unwrap();
+        scene.control.reviews.require(&scene.admin, None, "s", Requirement::default()).await.unwrap();
         scene
     }
 
@@ -54,9 +54,9 @@ impl Scene {
             HostAccess { providers: vec!["*".to_owned()], sent_code: Some(terms), ..HostAccess::default() };
         let scene = Self::on_host(&in_zone("one"), PluginHints::default(), Some(host)).await;
         let forma = wire::from_json(configured(&in_zone("one"), config), &scene.project).unwrap();
-        let applied = scene.control.formae().apply(&scene.admin, World::reconciling(forma)).await.unwrap();
+        let applied = scene.control.formae.apply(&scene.admin, World::reconciling(forma)).await.unwrap();
         if let Some(operation) = applied.operation {
-            scene.control.operations().wait(&operation).await.unwrap();
+            scene.control.operations.wait(&operation).await.unwrap();
         }
         scene.provider.cloud().provider_build = Some("example/tf 1.0.0".to_owned());
         scene.configs();
@@ -76,10 +76,10 @@ impl Scene {
     /// Submits a forma, and returns the action of `a` in the caller's plan.
     async fn submit_as(&self, caller: &Principal, forma: Json) -> Result<String, ControlError> {
         let request = World::reconciling(wire::from_json(forma, &self.project).unwrap());
-        let changes = self.control.formae().plan(caller, &request).await?.changes;
+        let changes = self.control.formae.plan(caller, &request).await?.changes;
         let proposal = Proposal::Apply(request);
         let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
-        self.control.reviews().submit(caller, submission, |_| Json::Null).await?;
+        self.control.reviews.submit(caller, submission, |_| Json::Null).await?;
         let change = changes.iter().find(|change| change.logical_id == "a").unwrap();
         Ok(change.action.to_owned())
     }
@@ -136,7 +136,7 @@ async fn only_a_sender_reads_a_data_source_with_new_inputs() {
     let planner = scene.planner(&[SEND]);
     for error in [
         scene.submit_as(&planner, configured(&resources, json!({}))).await.unwrap_err(),
-        scene.control.lookups().read(&planner, &lookup).await.unwrap_err(),
+        scene.control.lookups.read(&planner, &lookup).await.unwrap_err(),
     ] {
         assert!(error.message.contains(SEND_TO_GUARDED), "{error}");
     }
@@ -145,14 +145,14 @@ async fn only_a_sender_reads_a_data_source_with_new_inputs() {
     let sender = scene.planner(&[SEND, SEND_TO_GUARDED]);
     scene.submit_as(&sender, configured(&resources, json!({}))).await.unwrap();
     scene.configs();
-    scene.control.lookups().read(&sender, &lookup).await.unwrap();
+    scene.control.lookups.read(&sender, &lookup).await.unwrap();
     assert_eq!(scene.configs(), [json!({ CONFINED: "here" })]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_may_send_no_code_repeats_only_the_reads_of_the_review_that_it_applies() {
     let scene = Scene::guarded(json!({})).await;
-    let reviews = scene.control.reviews();
+    let reviews = &scene.control.reviews;
     let source = |name: &str| {
         let resources = json!({ "a": { "name": "a", "zone": to("d", "region") }, "d": { "name": name } });
         let forma = wire::from_json(configured(&resources, json!({})), &scene.project).unwrap();
@@ -188,12 +188,12 @@ async fn an_applied_reference_takes_no_secret_of_another_stack_to_a_senders_addr
         forma["Resources"][0]["Stack"] = "web".into();
         World::reconciling(wire::from_json(forma, &scene.project).unwrap())
     };
-    let applied = scene.control.formae().apply(&scene.admin, using(json!({}))).await.unwrap();
-    scene.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    let applied = scene.control.formae.apply(&scene.admin, using(json!({}))).await.unwrap();
+    scene.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
 
     scene.provider.cloud().asked.clear();
     let sender = scene.planner(&[SEND, SEND_TO_GUARDED]);
-    scene.control.formae().plan(&sender, &using(json!({ "proxy": "elsewhere" }))).await.unwrap();
+    scene.control.formae.plan(&sender, &using(json!({ "proxy": "elsewhere" }))).await.unwrap();
     let asked = json!(scene.provider.cloud().asked).to_string();
     assert!(!asked.contains("generated-token"), "{asked}");
 }
@@ -205,6 +205,6 @@ async fn a_server_without_terraform_says_how_to_let_it_run_a_root() {
     root["Resources"][0]["Type"] = MODULE_TYPE.into();
     root["Schemas"][MODULE_TYPE] = root["Schemas"][THING].clone();
     let request = World::reconciling(wire::from_json(root, &scene.project).unwrap());
-    let error = scene.control.formae().plan(&scene.admin, &request).await.unwrap_err();
+    let error = scene.control.formae.plan(&scene.admin, &request).await.unwrap_err();
     assert!(error.diagnostics[0].hint.as_ref().unwrap().contains("FORMWORK_SENT_CODE=on"), "{error:?}");
 }

@@ -14,7 +14,7 @@ impl Bench {
     /// Rolls the stack `app` back, and returns the messages that make that incomplete.
     async fn left_by_rollback(&self, to: OperationId) -> Vec<String> {
         let request = RollBack { stack: "app".to_owned(), ..rollback_to(to) };
-        let applied = self.world.control.formae().roll_back(&self.world.admin, &request).await.unwrap();
+        let applied = self.world.control.formae.roll_back(&self.world.admin, &request).await.unwrap();
         if let Some(operation) = &applied.operation {
             self.world.succeeds(operation).await;
         }
@@ -92,7 +92,7 @@ async fn a_restore_leaves_a_resource_whose_file_has_changed_and_its_plan_says_so
     let release = uploading("api=2 other=2", file.path());
 
     let planned =
-        bench.world.control.formae().plan(&bench.world.admin, &bench.request(release.clone())).await.unwrap();
+        bench.world.control.formae.plan(&bench.world.admin, &bench.request(release.clone())).await.unwrap();
     let [warning] = &planned.warnings[..] else { panic!("{:?}", planned.warnings) };
     assert!(warning.message.starts_with("A restore cannot undo the update of `api`"), "{warning:?}");
 
@@ -195,7 +195,7 @@ async fn a_checksum_that_follows_a_resource_which_does_not_return_is_named() {
     bench.succeed(using("api=1 zip=bad", uses)).await;
 
     let request = RollBack { stack: "app".to_owned(), exclude: vec!["zip".to_owned()], ..rollback_to(good) };
-    let applied = bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap();
+    let applied = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap();
     let warning = &applied.planned.warnings[0];
     assert!(warning.message.starts_with("`api.uses.source` is not rolled back"), "{warning:?}");
 }

@@ -91,8 +91,8 @@ impl Bench {
         let (control, _, project) = open_over("things", store.clone(), clock.clone(), types(&provider)).await;
         // A restore looks its caller up again.
         let token = Secret::new("sk_admin".to_owned());
-        control.tokens().admin_token(&token, "here").await.unwrap();
-        let admin = control.authentication().authenticate(&token).await.unwrap();
+        control.tokens.admin_token(&token, "here").await.unwrap();
+        let admin = control.authentication.authenticate(&token).await.unwrap();
         let admin = Principal { default_project: Some(project.clone()), ..admin };
         Self { world: World { control, admin, project, provider }, store, clock }
     }
@@ -120,7 +120,7 @@ impl Bench {
     async fn start(&self, forma: Json) -> OperationId {
         self.world
             .control
-            .formae()
+            .formae
             .apply(&self.world.admin, self.request(forma))
             .await
             .unwrap()
@@ -130,7 +130,7 @@ impl Bench {
 
     async fn report(&self, apply: &OperationId) -> RestoreReport {
         for _ in 0..1_000 {
-            let report = self.world.control.instance().restore_report(apply).await.unwrap();
+            let report = self.world.control.instance.restore_report(apply).await.unwrap();
             match report {
                 Some(report) if !matches!(report.status, RestoreStatus::Pending | RestoreStatus::Running) => {
                     return report;
@@ -165,7 +165,7 @@ impl Bench {
 
     async fn assert_applied(&self, forma: Json) {
         let World { control, admin, .. } = &self.world;
-        let planned = control.formae().plan(admin, &self.world.request(forma)).await.unwrap();
+        let planned = control.formae.plan(admin, &self.world.request(forma)).await.unwrap();
         assert!(!planned.changes_anything() && planned.drift.is_empty(), "{:#?}", planned.plan);
     }
 
@@ -177,11 +177,11 @@ impl Bench {
         let apply = self.start(forma).await;
         provider.saw(Operation::Create, "bad").await;
         sleep(Duration::from_secs(1)).await;
-        self.world.control.instance().shutdown(Duration::from_secs(30)).await;
+        self.world.control.instance.shutdown(Duration::from_secs(30)).await;
         sleep(Duration::from_secs(1)).await;
         self.world.control =
             open_over("other", self.store.clone(), self.clock.clone(), types(&provider)).await.0;
-        let report = self.world.control.instance().restore_report(&apply).await.unwrap();
+        let report = self.world.control.instance.restore_report(&apply).await.unwrap();
         assert_eq!(report.unwrap().status, RestoreStatus::Pending);
         apply
     }
@@ -259,7 +259,7 @@ async fn a_failed_first_apply_leaves_nothing() {
     let bench = Bench::new().await;
     assert_eq!(bench.fail(things("web=1")).await, "here=Deleted web=Deleted");
     assert_eq!(bench.objects(), "");
-    bench.world.control.projects().delete(&bench.world.admin, &bench.world.project).await.unwrap();
+    bench.world.control.projects.delete(&bench.world.admin, &bench.world.project).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -321,7 +321,7 @@ async fn the_plan_names_a_delete_that_cannot_wait_and_the_restore_creates_the_ob
     let mut after = with(things("disk=2"), "/Resources/0/Properties/name", "larger".into());
     after["Resources"][0]["ReplaceOrder"] = "deleteFirst".into();
     let planned =
-        bench.world.control.formae().plan(&bench.world.admin, &bench.request(after.clone())).await.unwrap();
+        bench.world.control.formae.plan(&bench.world.admin, &bench.request(after.clone())).await.unwrap();
     assert_eq!(planned.warnings[0].precise_code, Some(ErrorCode::CannotBeUndone));
     assert!(planned.warnings[0].message.contains("the replacement of `disk`"), "{:?}", planned.warnings);
 
@@ -365,13 +365,7 @@ async fn an_object_that_does_not_return_keeps_what_it_may_use() {
     assert_eq!(failing.objects(), "claim=1 other=1 web=2");
 
     let ruled = Bench::with(things("web=forbidden other=1")).await;
-    ruled
-        .world
-        .control
-        .rules()
-        .store(&ruled.world.admin, None, "rule", "forbidden".to_owned())
-        .await
-        .unwrap();
+    ruled.world.control.rules.store(&ruled.world.admin, None, "rule", "forbidden".to_owned()).await.unwrap();
     assert_eq!(ruled.fail(after).await, "claim=Kept other=Restored web=NotRestored");
     assert_eq!(ruled.objects(), "claim=1 other=1 web=2");
 }
@@ -395,7 +389,7 @@ async fn a_cancel_restores_unless_it_is_forced() {
         provider.next(Operation::Update, "web", How::Polls(3));
         let apply = bench.start(with_bad(things("web=2"))).await;
         provider.saw(Operation::Update, "web").await;
-        control.operations().cancel(admin, &apply, force).await.unwrap();
+        control.operations.cancel(admin, &apply, force).await.unwrap();
         assert_eq!(bench.report(&apply).await.status, status);
         assert_eq!(bench.objects(), objects);
     }
@@ -409,7 +403,7 @@ async fn a_restore_that_a_crash_has_left_keeps_others_out_and_overwrites_no_drif
     assert_eq!(refused.code, ErrorCode::OperationInProgress);
 
     bench.world.put("slow", "by hand");
-    bench.world.control.instance().recover(&|_| false).await.unwrap();
+    bench.world.control.instance.recover(&|_| false).await.unwrap();
     assert_eq!(bench.outcomes(&apply).await, "claim=Deleted slow=NotRestored web=Restored");
     assert_eq!(bench.objects(), "slow=by hand web=1");
 }
@@ -419,7 +413,7 @@ async fn a_restore_that_nobody_has_confirmed_deletes_nothing() {
     let mut bench = Bench::with(things("web=1 slow=1")).await;
     let after = with(things("web=2 slow=2 claim=1"), "/Resources/0/Properties/name", "larger".into());
     let apply = bench.die_before_restore(with_bad(after)).await;
-    let instance = bench.world.control.instance();
+    let instance = &bench.world.control.instance;
     assert_eq!(instance.interrupted().await.unwrap()[0].record.id, apply);
     assert_eq!(instance.pending_restore(&apply).await.unwrap().deletes.len(), 2);
 
@@ -440,18 +434,18 @@ async fn a_plan_file_and_a_review_keep_the_restore_and_the_approval_covers_it() 
     let bench = Bench::with(things("web=1")).await;
     let World { control, admin, .. } = &bench.world;
     let after = with_bad(things("web=2"));
-    let (planned, text) = control.formae().seal_plan(admin, &bench.request(after.clone())).await.sealed();
+    let (planned, text) = control.formae.seal_plan(admin, &bench.request(after.clone())).await.sealed();
     assert_ne!(
         planned.hash,
-        control.formae().plan(admin, &bench.world.request(after.clone())).await.unwrap().hash
+        control.formae.plan(admin, &bench.world.request(after.clone())).await.unwrap().hash
     );
     bench.refuse(Operation::Create, "bad");
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
-    let apply = control.formae().apply_plan_file(admin, file).await.unwrap().operation.unwrap();
+    let apply = control.formae.apply_plan_file(admin, file).await.unwrap().operation.unwrap();
     assert_eq!(bench.outcomes(&apply).await, "web=Restored");
 
     control
-        .reviews()
+        .reviews
         .require(admin, None, "app", Requirement { allow_self: true, ..Requirement::default() })
         .await
         .unwrap();
@@ -461,11 +455,11 @@ async fn a_plan_file_and_a_review_keep_the_restore_and_the_approval_covers_it() 
         environment: None,
         source: String::new(),
     };
-    let review = control.reviews().submit(admin, submission, |_| Json::Null).await.unwrap();
+    let review = control.reviews.submit(admin, submission, |_| Json::Null).await.unwrap();
     let approver = bench.world.approver().await;
-    control.reviews().approve(&approver, &review.id, None, None).await.unwrap();
+    control.reviews.approve(&approver, &review.id, None, None).await.unwrap();
     bench.refuse(Operation::Create, "bad");
-    let applied = control.reviews().apply(admin, &review.id, &RequestOptions::default()).await.unwrap();
+    let applied = control.reviews.apply(admin, &review.id, &RequestOptions::default()).await.unwrap();
     assert_eq!(bench.outcomes(&applied.operation.unwrap()).await, "web=Restored");
     assert_eq!(bench.objects(), "web=1");
 }

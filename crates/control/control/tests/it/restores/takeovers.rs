@@ -73,7 +73,7 @@ async fn counts_as_new(declared: Json) -> bool {
     bench.succeed(forma(&[declared, grant])).await;
 
     let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
-    let planned = bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap().planned;
+    let planned = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
     let is_named = planned.warnings.iter().any(|warning| warning.message.contains("its create took over"));
     let is_deleted =
         planned.plan.steps.iter().any(|step| step.label.as_str() == "grant" && step.deletes_object());
@@ -95,7 +95,7 @@ async fn an_overwritten_object_is_kept_until_its_label_confirms_the_delete() {
         let bench = Bench::with(things("web=1")).await;
         assert_eq!(fail_after_create(&bench, output, value).await, "old=Kept");
 
-        let formae = bench.world.control.formae();
+        let formae = &bench.world.control.formae;
         let mut request = bench.world.request(things("web=1"));
         request.options.force = true;
         let error = formae.apply(&bench.world.admin, request).await.unwrap_err();
@@ -115,7 +115,7 @@ async fn a_destroy_deletes_a_kept_object_only_if_it_names_its_label() {
     let bench = Bench::with(things("web=1")).await;
     assert_eq!(fail_after_create(&bench, EXISTED, json!(true)).await, "old=Kept");
 
-    let formae = bench.world.control.formae();
+    let formae = &bench.world.control.formae;
     let destroy =
         |what| DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
     let query = "stack:app type:MEM::Test::Thing label:old";
@@ -144,7 +144,7 @@ async fn a_destroy_of_some_resources_does_not_take_a_kept_object_along() {
     bench.world.provider.next(Operation::Create, "old", How::Answer(answer));
     assert_eq!(bench.fail(declared.clone()).await, "old=Kept");
 
-    let formae = bench.world.control.formae();
+    let formae = &bench.world.control.formae;
     let only = |name: &str| {
         let mut forma = declared.clone();
         forma["Selection"] = json!({ "Only": [name], "Destroy": true });
@@ -178,8 +178,7 @@ async fn a_create_that_may_replace_something_is_undone_only_if_it_has_reported_o
         bench.succeed(forma(&[schema(SCHEMA, "first", "shop", "sales"), grant])).await;
 
         let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
-        let undo =
-            bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap().planned;
+        let undo = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
         let is_deleted = undo.plan.steps.iter().any(Step::deletes_object);
         assert_eq!(is_deleted, report.is_some(), "{:?}", undo.warnings);
     }
@@ -195,7 +194,7 @@ async fn a_rollback_names_a_resource_that_has_replaced_something_on_its_way_back
         bench.succeed(things(&format!("web={value}"))).await;
     }
     let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
-    let undo = bench.world.control.formae().roll_back(&bench.world.admin, &request).await.unwrap().planned;
+    let undo = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
     assert!(undo.warnings[0].message.contains("That is not put back"), "{:?}", undo.warnings);
 }
 
@@ -207,7 +206,7 @@ async fn the_delete_of_an_undo_gets_the_record_of_what_its_create_replaced() {
     bench.world.provider.next(Operation::Create, "old", How::Answer(answer.clone()));
     bench.succeed(things("web=2 old=1")).await;
 
-    let formae = bench.world.control.formae();
+    let formae = &bench.world.control.formae;
     let request = RollBack { stack: "app".to_owned(), simulate: true, ..rollback_to(good) };
     let undo = formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
     let removal = formae.plan(&bench.world.admin, &bench.world.request(things("web=2"))).await.unwrap();

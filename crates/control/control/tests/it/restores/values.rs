@@ -31,21 +31,21 @@ impl Bench {
         self.refuse(Operation::Create, "bad");
         let mut request: ApplyForma = self.request(with_bad(forma));
         request.options.force = true;
-        let applied = self.world.control.formae().apply(&self.world.admin, request).await.unwrap();
+        let applied = self.world.control.formae.apply(&self.world.admin, request).await.unwrap();
         self.outcomes(&applied.operation.unwrap()).await
     }
 
     /// Rolls the stack `app` back, and returns the warnings.
     async fn roll_back(&self, to: OperationId) -> Vec<Diagnostic> {
         let request = RollBack { stack: "app".to_owned(), ..rollback_to(to) };
-        let applied = self.world.control.formae().roll_back(&self.world.admin, &request).await.unwrap();
+        let applied = self.world.control.formae.roll_back(&self.world.admin, &request).await.unwrap();
         self.world.succeeds(&applied.operation.unwrap()).await;
         applied.planned.warnings
     }
 
     async fn warnings(&self, forma: Json) -> Vec<String> {
         let planned =
-            self.world.control.formae().plan(&self.world.admin, &self.world.request(forma)).await.unwrap();
+            self.world.control.formae.plan(&self.world.admin, &self.world.request(forma)).await.unwrap();
         planned.warnings.into_iter().map(|warning| warning.message).collect()
     }
 }
@@ -100,7 +100,7 @@ async fn a_property_that_somebody_has_changed_since_stays_and_is_named() {
     let mut bench = Bench::with(using(things("web=1 slow=1"), "a")).await;
     let apply = bench.die_before_restore(with_bad(using(things("web=2 slow=2"), "b"))).await;
     bench.set("web", "uses", "by hand");
-    bench.world.control.instance().recover(&|_| false).await.unwrap();
+    bench.world.control.instance.recover(&|_| false).await.unwrap();
 
     let report = bench.report(&apply).await;
     assert_eq!(report.status, RestoreStatus::Incomplete);
@@ -194,7 +194,7 @@ async fn a_rollback_does_not_return_to_the_name_of_an_object_that_another_stack_
     let mut request =
         bench.world.request(with(database("1"), "/Resources/0/Properties/name", "larger".into()));
     request.options.cascade = true;
-    bench.world.succeeds(&control.formae().apply(admin, request).await.unwrap().operation.unwrap()).await;
+    bench.world.succeeds(&control.formae.apply(admin, request).await.unwrap().operation.unwrap()).await;
     bench.succeed(by_name("2")).await;
 
     let warnings = bench.roll_back(good).await;

@@ -39,7 +39,7 @@ impl Tenant {
 
     /// Creates an object outside the formation, and returns its id.
     async fn make(&self, type_name: &str, body: Json) -> String {
-        let made = self.control.resources().create(&self.admin, &type_name.into(), body).await.unwrap();
+        let made = self.control.resources.create(&self.admin, &type_name.into(), body).await.unwrap();
         made.shown["id"].as_str().unwrap().to_owned()
     }
 
@@ -59,12 +59,12 @@ impl Tenant {
     async fn plan(&self, request: UpdateFormation) -> Result<PlannedForma, ControlError> {
         // The time of its creation is part of a price's key.
         tokio::time::sleep(Duration::from_secs(1)).await;
-        self.control.formations().plan_strictly(&self.admin, self.planning(request)).await
+        self.control.formations.plan_strictly(&self.admin, self.planning(request)).await
     }
 
     /// Creates or updates the formation, and waits for the end.
     async fn deploy(&mut self, request: UpdateFormation) -> Result<FormationView, ControlError> {
-        let formations = self.control.formations();
+        let formations = &self.control.formations;
         let on_failure = OnFailure::RollBack;
         let deploy = if let Some(id) = &self.formation {
             formations.update(&self.admin, id, UpdateFormation { on_failure, ..request }).await?
@@ -80,7 +80,7 @@ impl Tenant {
             };
             formations.create(&self.admin, request).await?
         };
-        self.control.operations().wait(&deploy.operation).await.unwrap();
+        self.control.operations.wait(&deploy.operation).await.unwrap();
         self.formation = Some(deploy.formation);
         Ok(self.view().await)
     }
@@ -94,7 +94,7 @@ impl Tenant {
     }
 
     async fn view(&self) -> FormationView {
-        self.control.formation_views().get(&self.admin, self.formation.as_ref().unwrap()).await.unwrap()
+        self.control.formation_views.get(&self.admin, self.formation.as_ref().unwrap()).await.unwrap()
     }
 
     /// The declarable properties of each resource's object as the routes show them, with logical ids in place of ids.
@@ -104,7 +104,7 @@ impl Tenant {
         let mut objects = BTreeMap::new();
         for (label, object) in &live {
             let found =
-                self.control.resources().get(&self.admin, &object.type_name, object.native_id.as_str()).await;
+                self.control.resources.get(&self.admin, &object.type_name, object.native_id.as_str()).await;
             // A delete may have taken it along.
             let Ok(Json::Object(mut shown)) = found else { continue };
             let schema = Arc::clone(Platform::catalog().get(&object.type_name).unwrap().schema());
@@ -151,7 +151,7 @@ impl Tenant {
 
     async fn free(&self, dataset: &str) {
         let type_name = TypeName::from("dataset");
-        self.control.resources().delete(&self.admin, &type_name, dataset, false).await.unwrap();
+        self.control.resources.delete(&self.admin, &type_name, dataset, false).await.unwrap();
     }
 }
 
@@ -247,7 +247,7 @@ async fn a_plan_names_the_property_that_blocks_a_delete() {
 #[tokio::test(start_paused = true)]
 async fn a_saved_plan_foresees_a_name_that_was_taken_since() {
     let tenant = Tenant::with(&json!({ "One": dataset("a") })).await;
-    let formations = tenant.control.formations();
+    let formations = &tenant.control.formations;
     let request = tenant.planning(of_resources(&json!({ "One": dataset("b") })));
     let hash = formations.save_plan(&tenant.admin, request).await.unwrap().hash;
     tenant.make("dataset", json!({ "name": "b" })).await;
@@ -319,10 +319,10 @@ async fn a_saved_return_resets_a_renamed_resource_but_not_its_ignored_properties
     second["B"] = second["A"].clone();
     tenant.succeeds(of_resources(&without(second, "A"))).await;
 
-    let formations = tenant.control.formations();
+    let formations = &tenant.control.formations;
     let hash = formations.save_plan(&tenant.admin, tenant.planning(to_revision(1))).await.unwrap().hash;
     let deploy = formations.apply_plan(&tenant.admin, hash, None, &RequestOptions::default()).await.unwrap();
-    tenant.control.operations().wait(&deploy.operation).await.unwrap();
+    tenant.control.operations.wait(&deploy.operation).await.unwrap();
     assert_eq!(tenant.property("A", "model").await, Json::Null);
     assert_eq!(tenant.property("A", "instructions").await, "kept");
 }

@@ -186,7 +186,7 @@ impl Site {
     }
 
     async fn plan(&self, request: ApplyForma) -> PlannedForma {
-        self.control.formae().plan(&self.admin, &request).await.unwrap()
+        self.control.formae.plan(&self.admin, &request).await.unwrap()
     }
 
     async fn assert_unchanged(&self, request: ApplyForma) {
@@ -195,14 +195,14 @@ impl Site {
     }
 
     async fn assert_ends(&self, operation: &OperationId, status: OperationStatus) {
-        self.control.operations().wait(operation).await.unwrap();
-        let record = self.control.operations().record(&self.admin, operation).await.unwrap();
+        self.control.operations.wait(operation).await.unwrap();
+        let record = self.control.operations.record(&self.admin, operation).await.unwrap();
         assert_eq!(record.status, status, "{:?}", record.failure);
     }
 
     /// Runs an apply that is either refused or succeeds, and returns its plan.
     async fn run(&self, request: ApplyForma) -> Result<PlannedForma, ControlError> {
-        let applied = self.control.formae().apply(&self.admin, request).await?;
+        let applied = self.control.formae.apply(&self.admin, request).await?;
         if let Some(operation) = &applied.operation {
             self.assert_ends(operation, OperationStatus::Succeeded).await;
         }
@@ -228,7 +228,7 @@ impl Site {
     async fn destroy(&self, what: DestroySelector) -> Result<PlannedForma, ControlError> {
         let request =
             DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
-        let destroyed = self.control.formae().destroy(&self.admin, &request).await?;
+        let destroyed = self.control.formae.destroy(&self.admin, &request).await?;
         self.assert_ends(&destroyed.operation.unwrap(), OperationStatus::Succeeded).await;
         Ok(destroyed.planned)
     }
@@ -238,11 +238,11 @@ impl Site {
     }
 
     async fn discover(&self, target: Option<&str>) -> Vec<FoundResource> {
-        self.control.discovery().discover(&self.admin, None, target).await.unwrap().found
+        self.control.discovery.discover(&self.admin, None, target).await.unwrap().found
     }
 
     async fn stacks(&self) -> Vec<String> {
-        let stacks = self.control.inventory().stacks(&self.admin, &InventoryQuery::default()).await.unwrap();
+        let stacks = self.control.inventory.stacks(&self.admin, &InventoryQuery::default()).await.unwrap();
         stacks.into_iter().map(|stack| stack.label).collect()
     }
 
@@ -256,14 +256,14 @@ impl Site {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let created = self.control.formations().create(&self.admin, request).await.unwrap();
+        let created = self.control.formations.create(&self.admin, request).await.unwrap();
         self.assert_ends(&created.operation, OperationStatus::Succeeded).await;
         created.formation
     }
 
     async fn redeploy(&self, formation: &StackId, template: TemplateInput) {
         let request = UpdateFormation { template: Some(template), ..UpdateFormation::default() };
-        let updated = self.control.formations().update(&self.admin, formation, request).await.unwrap();
+        let updated = self.control.formations.update(&self.admin, formation, request).await.unwrap();
         self.assert_ends(&updated.operation, OperationStatus::Succeeded).await;
     }
 }

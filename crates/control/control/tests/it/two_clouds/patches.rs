@@ -40,7 +40,7 @@ async fn a_text_keeps_its_references_through_a_rename_a_patch_and_a_policy() {
     let renamed = forma("net", &[], &[first]);
     site.apply(renamed.clone()).await.unwrap();
     patch_tier(&site).await;
-    assert_eq!(site.control.stack_policies().reconcile(&site.admin, None, "app").await.unwrap(), None);
+    assert_eq!(site.control.stack_policies.reconcile(&site.admin, None, "app").await.unwrap(), None);
     assert_eq!(site.destroy_declared(renamed).await.unwrap_err().code, ErrorCode::StillReferenced);
 }
 
@@ -53,7 +53,7 @@ async fn a_secret_that_is_not_stored_does_not_keep_a_policy_from_restoring_the_r
         let id = site.cloud("a").id(name);
         site.cloud("a").remove(&id);
     }
-    let operation = site.control.stack_policies().reconcile(&site.admin, None, "app").await.unwrap();
+    let operation = site.control.stack_policies.reconcile(&site.admin, None, "app").await.unwrap();
     site.assert_ends(&operation.unwrap(), OperationStatus::Succeeded).await;
     assert_eq!(site.cloud("a").names(), ["one", "two"]);
 }

@@ -44,7 +44,7 @@ async fn a_resource_is_still_portable_after_a_sync() {
     let site = Site::new().await;
     for cloud in ["a", "b"] {
         site.apply(net(cloud, &[resource("one")])).await.unwrap();
-        let seen = site.control.sync().synchronize(&site.admin, &Synchronize::default()).await.unwrap();
+        let seen = site.control.sync.synchronize(&site.admin, &Synchronize::default()).await.unwrap();
         assert_eq!(seen.as_left, 1);
     }
     assert!(site.cloud("a").names().is_empty());
@@ -161,7 +161,7 @@ async fn auto_reconcile_replaces_nothing_that_another_stack_depends_on() {
         for _ in 0..60 {
             tokio::time::sleep(Duration::from_secs(60)).await;
             if let Some(action) =
-                site.control.stack_policies().act_on_policies(&mut timers).await.unwrap().pop()
+                site.control.stack_policies.act_on_policies(&mut timers).await.unwrap().pop()
             {
                 return action.outcome;
             }

@@ -56,9 +56,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// Lists the ways to sign in: by password, and through each identity provider.
 async fn options(State(app): State<App>) -> RouteResult {
     let mut options = wire::ConsoleOptions::default();
-    options.password = app.control.sign_in().accepts_passwords() && app.control.users().has_users().await?;
+    options.password = app.control.sign_in.accepts_passwords() && app.control.users.has_users().await?;
     if let Some(site) = site::public(&app.options) {
-        for name in app.control.sign_in().provider_names().await? {
+        for name in app.control.sign_in.provider_names().await? {
             let mut provider = wire::ConsoleProvider::default();
             provider.url = start_url(site, &name, CONSOLE);
             provider.name = name;
@@ -82,7 +82,7 @@ async fn link(
         None => site::public_url(&app.options, &headers).map(|_| None)?,
     };
     let mut link = wire::ConsoleLink::default();
-    link.code = app.control.sign_in().create_link(&principal, &source).await?.into_exposed();
+    link.code = app.control.sign_in.create_link(&principal, &source).await?.into_exposed();
     // A browser does not send the fragment, so the code is in no proxy's log.
     link.url = server.map(|server| format!("{server}{CONSOLE}#code={}", link.code));
     link.expires_in = LINK_SECONDS;
@@ -110,8 +110,8 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
     let site = site::public_url(&app.options, &headers)?;
     cookies::check_same_origin(&site, &headers)?;
     let token = match username {
-        Some(username) => app.control.users().login(&username, secret, &source).await?.token,
-        None => app.control.sign_in().redeem_link(&secret, &source).await?.token,
+        Some(username) => app.control.users.login(&username, secret, &source).await?.token,
+        None => app.control.sign_in.redeem_link(&secret, &source).await?.token,
     };
     Ok(LOGIN.set(&site, Some(&token), StatusCode::NO_CONTENT.into_response()))
 }

@@ -96,17 +96,17 @@ async fn create_provider(State(app): State<App>, Caller(principal): Caller, requ
     let client =
         ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
     let new = NewProvider { name, issuer, id_claim, client };
-    json(StatusCode::CREATED, &provider(app.control.identity_providers().create(&principal, new).await?))
+    json(StatusCode::CREATED, &provider(app.control.identity_providers.create(&principal, new).await?))
 }
 
 async fn list_providers(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let found = app.control.identity_providers().list(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.identity_providers.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, provider)
 }
 
 async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &provider(app.control.identity_providers().get(&principal, &id).await?))
+    json(StatusCode::OK, &provider(app.control.identity_providers.get(&principal, &id).await?))
 }
 
 async fn update_provider(
@@ -122,12 +122,12 @@ async fn update_provider(
         ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
     json(
         StatusCode::OK,
-        &provider(app.control.identity_providers().update(&principal, &id, name, change).await?),
+        &provider(app.control.identity_providers.update(&principal, &id, name, change).await?),
     )
 }
 
 async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    app.control.identity_providers().delete(&principal, &id).await?;
+    app.control.identity_providers.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -143,17 +143,17 @@ async fn create_rule(State(app): State<App>, Caller(principal): Caller, request:
         project_id,
     };
     let new = NewRule { provider: provider_id, settings: rule_change(settings) };
-    json(StatusCode::CREATED, &rule(app.control.sign_on_rules().create(&principal, new).await?))
+    json(StatusCode::CREATED, &rule(app.control.sign_on_rules.create(&principal, new).await?))
 }
 
 async fn list_rules(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
-    let found = app.control.sign_on_rules().list(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.sign_on_rules.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, rule)
 }
 
 async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &rule(app.control.sign_on_rules().get(&principal, &id).await?))
+    json(StatusCode::OK, &rule(app.control.sign_on_rules.get(&principal, &id).await?))
 }
 
 async fn update_rule(
@@ -163,11 +163,11 @@ async fn update_rule(
     request: Request,
 ) -> RouteResult {
     let body = reader(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
-    json(StatusCode::OK, &rule(app.control.sign_on_rules().update(&principal, &id, rule_change(body)).await?))
+    json(StatusCode::OK, &rule(app.control.sign_on_rules.update(&principal, &id, rule_change(body)).await?))
 }
 
 async fn delete_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
-    app.control.sign_on_rules().delete(&principal, &id).await?;
+    app.control.sign_on_rules.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 

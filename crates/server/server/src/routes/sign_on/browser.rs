@@ -84,11 +84,7 @@ async fn start(State(app): State<App>, Source(source): Source, query: Query, hea
         // Several tabs may sign in at once, so they share the secret.
         let browser = SIGN_IN.read(site, &headers).unwrap_or_else(|| Secret::new(hex(&random_bytes::<32>())));
         let destination = destination(return_to)?;
-        match app
-            .control
-            .sign_in()
-            .start(party, query.text("provider"), destination, &browser, &source)
-            .await?
+        match app.control.sign_in.start(party, query.text("provider"), destination, &browser, &source).await?
         {
             Start::Redirect(url) => Ok(SIGN_IN.set(site, Some(&browser), Redirect::to(&url).into_response())),
             Start::Choose(providers) => Ok(Pages(site).choose(&providers, return_to)),
@@ -122,7 +118,7 @@ async fn callback(
         };
         let callback =
             Callback { state: query.text("state").unwrap_or_default(), code, issuer: query.text("iss") };
-        Ok(match app.control.sign_in().finish(party, callback, &browser, &source).await? {
+        Ok(match app.control.sign_in.finish(party, callback, &browser, &source).await? {
             Finished::SignedIn(login, page) => LOGIN.set(site, Some(&login.token), redirect(site, &page)),
             Finished::Activating(secret) => ACTIVATION.set(site, Some(&secret), redirect(site, ACTIVATE)),
         })
@@ -137,7 +133,7 @@ async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
         let site = party(&app)?.public_url();
         match cookies::person(&app.control, site, &Method::GET, &headers).await {
             Ok(Some(person)) => {
-                let user = app.control.users().current(&person).await?;
+                let user = app.control.users.current(&person).await?;
                 Ok(Pages(site).signed_in(&user.username, &person.via.rules))
             }
             Err(failure) if failure.status() != StatusCode::UNAUTHORIZED => Err(failure),
@@ -165,7 +161,7 @@ async fn ask_for_code(State(app): State<App>, headers: HeaderMap) -> Response {
     let answer: RouteResult = async {
         let site = party(&app)?.public_url();
         if let Some(secret) = ACTIVATION.read(site, &headers)
-            && let Some(name) = app.control.sign_in().activating(&secret).await?
+            && let Some(name) = app.control.sign_in.activating(&secret).await?
         {
             return Ok(Pages(site).ask_for_code(&name));
         }
@@ -186,7 +182,7 @@ async fn activate(State(app): State<App>, Source(source): Source, request: Reque
         let code = form.text("user_code").unwrap_or_default();
         let decision = form.text("decision");
         let decision = decision.map(|decision| decision == "confirm");
-        let asked = app.control.sign_in().activate(&secret, code, decision, &source).await?;
+        let asked = app.control.sign_in.activate(&secret, code, decision, &source).await?;
         Ok(match decision {
             None => Pages(site).confirm(&asked, &source),
             Some(confirmed) => ACTIVATION.set(site, None, pages::decided(confirmed)),

@@ -48,7 +48,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
 /// Begins a CLI's sign-in, and returns its codes and the page on which a person confirms them.
 async fn device(State(app): State<App>, Source(source): Source) -> RouteResult {
     let verification_uri = party(&app)?.public_url().join(super::browser::ACTIVATE);
-    let codes = app.control.sign_in().start_device(&source).await?;
+    let codes = app.control.sign_in.start_device(&source).await?;
     let answer = DeviceAuthorization {
         device_code: codes.device_code.into_exposed(),
         user_code: codes.user_code,
@@ -64,7 +64,7 @@ async fn token(State(app): State<App>, Source(source): Source, request: Request)
     let TokenRequest { grant_type, device_code, subject_token, subject_token_type } =
         read(&app, request).await?;
     let party = party(&app)?;
-    let sign_in = app.control.sign_in();
+    let sign_in = &app.control.sign_in;
     let has_type = subject_token_type
         .is_some_and(|token_type| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&token_type.as_str()));
     let outcome = match (grant_type.as_str(), device_code.map(Secret::new), subject_token.map(Secret::new)) {

@@ -98,5 +98,5 @@ async fn one_address_can_leave_only_a_hundred_sign_ins_unfinished() {
     }
     let refused = stranger.send("POST", "/auth/device", None).await;
     assert!(refused.status == 429 && refused.headers.contains_key("retry-after"), "{}", refused.text);
-    assert!(world.control.sign_in().start_device("192.0.2.1").await.is_ok());
+    assert!(world.control.sign_in.start_device("192.0.2.1").await.is_ok());
 }
