@@ -10,7 +10,8 @@ const JSON: &str = "json";
 const PRINT_TEXT: [&str; 3] = ["chat", "diff-formation-revisions", "download-file"];
 
 /// For a command and a common flag that it cannot honour, what to type instead. `{}` is the program's name.
-pub(super) const INSTEAD: [(&str, &str, &str); 6] = [
+pub(super) const INSTEAD: [(&str, &str, &str); 7] = [
+    ("destroy", "--name", "pass `--stack NAME` for a stack, or `-p name=VALUE` for a variable"),
     ("graph", "--stack", "a graph shows a whole file: name the forma or the template, as in `{} graph FILE`"),
     ("sync", "--dry-run", "to see the changes without recording them, run `{} drift`"),
     ("approve", "--dry-run", "to see the review, run `{} review show REVIEW_ID`"),

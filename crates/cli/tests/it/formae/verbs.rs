@@ -74,7 +74,8 @@ fn a_property_called_name_is_a_flag_like_any_other() {
     run(&home, "apply --name site --yes").ok();
     assert_eq!(names(&cloud), ["site"]);
     // Without a file, it could be meant as the name of a stack.
-    run(&home, "destroy --name site --yes").exits(2);
+    let refused = run(&home, "destroy --name site --yes").exits(2).stderr;
+    assert!(refused.contains("`--stack NAME`") && refused.contains("`-p name=VALUE`"), "{refused}");
     run(&home, "destroy main.pkl --name site --yes").ok();
     assert!(names(&cloud).is_empty());
 }
