@@ -255,10 +255,11 @@ impl<'a> FormerRows<'a> {
         let mut rolled_back = HashMap::new();
         let mut moved = HashMap::new();
         for stack in self.request.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-            if may_be_relabelled(stack, self.request.rows) {
+            let (new_types, undeclared_types) = unpaired_types(stack, self.request.rows);
+            if !new_types.is_disjoint(&undeclared_types) {
                 rolled_back.extend(self.rolled_back_labels(stack).await?);
             }
-            if has_new_label(stack, self.request.rows) {
+            if !new_types.is_empty() {
                 moved.extend(self.moved_away(caller, stack).await?);
             }
         }
@@ -441,8 +442,8 @@ impl<'a> FormerRows<'a> {
     }
 }
 
-/// Whether a stack has a new label and an undeclared row of one type.
-fn may_be_relabelled(stack: &StackDesired, rows: &[Row]) -> bool {
+/// The types of a stack's declarations whose labels no live row of that type has, and the types of its undeclared rows.
+fn unpaired_types<'a>(stack: &'a StackDesired, rows: &'a [Row]) -> (HashSet<&'a TypeName>, HashSet<&'a TypeName>) {
     let own = rows.iter().filter(|row| row.stack == stack.id && row.is_live());
     let mut undeclared: HashSet<(&TypeName, &Label)> = own.map(|row| (&row.type_name, &row.label)).collect();
     let mut new_types = HashSet::new();
@@ -451,14 +452,7 @@ fn may_be_relabelled(stack: &StackDesired, rows: &[Row]) -> bool {
             new_types.insert(&resource.type_name);
         }
     }
-    undeclared.iter().any(|(type_name, _)| new_types.contains(type_name))
-}
-
-/// Whether a stack declares a label that none of its live rows has.
-fn has_new_label(stack: &StackDesired, rows: &[Row]) -> bool {
-    let own = rows.iter().filter(|row| row.stack == stack.id && row.is_live());
-    let labels: HashSet<&Label> = own.map(|row| &row.label).collect();
-    stack.resources.iter().any(|resource| !labels.contains(&resource.label))
+    (new_types, undeclared.into_iter().map(|(type_name, _)| type_name).collect())
 }
 
 /// Whether a row has an object in a stack that the request declares.

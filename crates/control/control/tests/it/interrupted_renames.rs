@@ -4,6 +4,7 @@ use crate::effects::with;
 use crate::safeguards::{plugins, shop, table, world};
 use crate::world::{Cloud, World, open};
 use crate::{MINUTE, Paused};
+use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{ErrorCode, Json, OperationStatus};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -141,6 +142,24 @@ async fn a_failed_move_to_a_stack_that_the_source_has_dropped_is_taken_back_only
     assert!(!world.plans_delete(shop("c=x")).await);
     world.apply(aliased(shop("a=x"), "store/b")).await.unwrap();
     world.assert_kept_as("x");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_move_is_noticed_although_another_type_has_the_old_label() {
+    let with_generator = |mut forma: Json| {
+        forma["Schemas"][PASSWORD] = forma["Schemas"]["SQL::Test::Table"].clone();
+        let generator = json!({ "Label": "a", "Type": PASSWORD, "Stack": "shop", "Target": "", "Properties": {} });
+        forma["Resources"].as_array_mut().unwrap().push(generator);
+        forma
+    };
+    let world = world().await;
+    world.apply(with_generator(shop("a=x"))).await.unwrap();
+    let stacks = json!([{ "Label": "shop" }, { "Label": "store" }]);
+    let moved = with(with(shop("b=y"), "/Stacks", stacks), "/Resources/0/Stack", "store".into());
+    world.fails_beside(with_generator(aliased(moved, "shop/a"))).await;
+    let refused = world.apply(with_generator(shop("a=x"))).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+    world.assert_kept_as("y");
 }
 
 #[tokio::test(start_paused = true)]
