@@ -443,7 +443,10 @@ impl<'a> FormerRows<'a> {
 }
 
 /// The types of a stack's declarations whose labels no live row of that type has, and the types of its undeclared rows.
-fn unpaired_types<'a>(stack: &'a StackDesired, rows: &'a [Row]) -> (HashSet<&'a TypeName>, HashSet<&'a TypeName>) {
+fn unpaired_types<'a>(
+    stack: &'a StackDesired,
+    rows: &'a [Row],
+) -> (HashSet<&'a TypeName>, HashSet<&'a TypeName>) {
     let own = rows.iter().filter(|row| row.stack == stack.id && row.is_live());
     let mut undeclared: HashSet<(&TypeName, &Label)> = own.map(|row| (&row.type_name, &row.label)).collect();
     let mut new_types = HashSet::new();

@@ -4,7 +4,7 @@ use super::plan::FormationPlanInput;
 use crate::records::formations::notes::NO_ECHO;
 use crate::records::stacks::settings::SettingChange;
 use formwork_access::authorise;
-use formwork_core_model::Json;
+use formwork_core_model::{Json, mask};
 use formwork_deploy::assess::Preview;
 use formwork_services::services::Services;
 use serde_json::Map;
@@ -31,6 +31,12 @@ pub(super) fn changed_settings(
         let mut parameters = differences(name, "parameter", old, new);
         parameters.retain(|change| is_shown(change.before.as_ref()) && is_shown(change.after.as_ref()));
         changes.extend(parameters);
+    }
+    // A revision's values may have become secret since. Only its own view knows which.
+    if plan_input.template_source.revision().is_some() {
+        for value in changes.iter_mut().filter_map(|change| change.after.as_mut()) {
+            *value = mask();
+        }
     }
     changes
 }

@@ -148,7 +148,8 @@ async fn a_failed_move_to_a_stack_that_the_source_has_dropped_is_taken_back_only
 async fn a_failed_move_is_noticed_although_another_type_has_the_old_label() {
     let with_generator = |mut forma: Json| {
         forma["Schemas"][PASSWORD] = forma["Schemas"]["SQL::Test::Table"].clone();
-        let generator = json!({ "Label": "a", "Type": PASSWORD, "Stack": "shop", "Target": "", "Properties": {} });
+        let generator =
+            json!({ "Label": "a", "Type": PASSWORD, "Stack": "shop", "Target": "", "Properties": {} });
         forma["Resources"].as_array_mut().unwrap().push(generator);
         forma
     };

@@ -53,6 +53,20 @@ async fn each_successful_deploy_keeps_its_template_and_a_failed_one_does_not() {
 }
 
 #[tokio::test]
+async fn the_plan_of_a_revision_names_its_outputs_without_their_values() {
+    let world = World::new().await;
+    let mut first = named("one");
+    first["outputs"] = json!({ "token": "secret-by-now" });
+    let formation = create(&world, first).await;
+    update(&world, &formation, json!({ "template": named("one") })).await;
+    let body = json!({ "formation_id": formation, "revision": 1 });
+    let answer = world.post("/formations/plan?as_stack=s", body).await;
+    assert_eq!(answer.body["plan"]["settings"][0]["name"], "token", "{}", answer.text);
+    assert!(!answer.text.contains("secret-by-now"), "{}", answer.text);
+    assert_eq!(answer.body["changes_required"], true);
+}
+
+#[tokio::test]
 async fn a_revision_is_planned_and_applied_again() {
     let world = World::new().await;
     let formation = create(&world, named("one")).await;
