@@ -143,7 +143,7 @@ variables! {
     TF_PLUGIN_CACHE_DIR = "TF_PLUGIN_CACHE_DIR", default "none", Public,
         "Terraform's plugin cache, which `formwork provider` searches before a registry. Formwork never writes to it.";
     SYNC_INTERVAL = "FORMWORK_SYNC_INTERVAL", default "`5m`", Public,
-        "How often the server reads each object to detect drift: a duration or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`. Units are `s`, `m`, `h`, `d` and `w`.";
+        "How often the server reads each object to detect drift: a [duration](input-files.md#durations) or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`.";
     DISCOVERY_INTERVAL = "FORMWORK_DISCOVERY_INTERVAL", default "`10m`", Public,
         "How often the server scans targets for unmanaged objects: a duration or `off`.";
     EVAL_TIMEOUT = "FORMWORK_EVAL_TIMEOUT", default "`10m`", Public,
