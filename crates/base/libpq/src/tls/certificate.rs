@@ -42,10 +42,13 @@ impl<'d> Certificate<'d> {
         })
     }
 
-    /// From when and until when it is valid, in seconds since the epoch.
+    /// From when and until when it is valid, in seconds since the epoch. An earlier time counts as the epoch.
     pub(super) fn validity(&self) -> Option<(u64, u64)> {
-        let seconds = |time: AnyRef<'_>| match time.tag() {
-            Tag::UtcTime => Some(time.decode_as::<UtcTime>().ok()?.to_unix_duration().as_secs()),
+        let seconds = |time: AnyRef<'_>| match (time.tag(), time.value()) {
+            // `der` rejects years before 1970. Go writes the year 1 for a start that was not set.
+            (Tag::UtcTime, [b'5' | b'6', ..]) => Some(0),
+            (Tag::GeneralizedTime, text) if text < b"1970".as_slice() => Some(0),
+            (Tag::UtcTime, _) => Some(time.decode_as::<UtcTime>().ok()?.to_unix_duration().as_secs()),
             _ => Some(time.decode_as::<GeneralizedTime>().ok()?.to_unix_duration().as_secs()),
         };
         let [from, until] = members(self.validity)?[..] else { return None };
@@ -98,6 +101,18 @@ mod tests {
     fn a_wildcard_stands_for_one_label() {
         let hosts = ["db.Example.com", "example.com", "a.db.example.com", ".example.com"];
         assert_eq!(hosts.map(|host| matches_host("*.example.com", host)), [true, false, false, false]);
+    }
+
+    #[test]
+    fn a_certificate_may_be_valid_from_before_1970() {
+        for year in [1, 1950, 1969] {
+            let mut parameters = rcgen::CertificateParams::default();
+            parameters.not_before = rcgen::date_time_ymd(year, 1, 1);
+            parameters.not_after = rcgen::date_time_ymd(2100, 1, 1);
+            let made = parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+            let validity = Certificate::parse(made.der()).unwrap().validity();
+            assert_eq!(validity, Some((0, 4_102_444_800)), "{year}");
+        }
     }
 
     #[test]
