@@ -6,6 +6,7 @@
 use crate::confinement::TargetGrant;
 use crate::settings::log_level;
 use crate::{ConfigError, DataDir, Environment, LogLevel, VARIABLES, discovery, json_file, name};
+use formwork_core_model::parse_duration;
 use formwork_model::Suggest;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_rules::Wildcards;
@@ -182,9 +183,10 @@ fn parse_entry(
         let place = || format!("`{key}` of the plugin `{plugin}`");
         let wrong =
             |reason| ConfigError::InvalidPluginSetting { path: path.to_owned(), place: place(), reason };
-        let seconds = |most: u64, expected| {
-            let seconds = value.as_u64().filter(|seconds| (1..=most).contains(seconds));
-            seconds.map(Duration::from_secs).ok_or_else(|| invalid(path, place(), expected))
+        let timeout = |most: u64, expected| {
+            let limit = value.as_u64().map(Duration::from_secs).or_else(|| parse_duration(value.as_str()?));
+            let limit = limit.filter(|limit| (1..=most).contains(&limit.as_secs()));
+            limit.ok_or_else(|| invalid(path, place(), expected))
         };
         match key.as_str() {
             "discoveryFilters" => parsed.discovery_filters = discovery::filters(value).map_err(wrong)?,
@@ -199,9 +201,9 @@ fn parse_entry(
                 let text = text.ok_or_else(|| invalid(path, place(), "an object of at most 64 KiB"))?;
                 parsed.settings = Some(Secret::new(text));
             }
-            "stopTimeout" => parsed.stop_timeout = Some(seconds(600, "seconds, from 1 to 600")?),
-            "callTimeout" => parsed.call_timeout = Some(seconds(3_600, "seconds, from 1 to 3600")?),
-            "pollTimeout" => parsed.poll_timeout = Some(seconds(604_800, "seconds, from 1 to 604800")?),
+            "stopTimeout" => parsed.stop_timeout = Some(timeout(600, "a duration from 1 to 600 seconds")?),
+            "callTimeout" => parsed.call_timeout = Some(timeout(3_600, "a duration from 1 to 3600 seconds")?),
+            "pollTimeout" => parsed.poll_timeout = Some(timeout(604_800, "a duration from 1 second to 7 days")?),
             "maxAttempts" => {
                 let count = value.as_u64().and_then(|count| u32::try_from(count).ok());
                 let count = count.filter(|count| (1..=100).contains(count));
@@ -341,12 +343,12 @@ mod tests {
 
     #[test]
     fn a_plugins_calls_have_limits() {
-        let text = r#"{"cloud": {"callTimeout": 300, "pollTimeout": 7200, "maxAttempts": 2}}"#;
+        let text = r#"{"cloud": {"callTimeout": 300, "pollTimeout": "1h30m", "maxAttempts": 2}}"#;
         let cloud = &settings(text).expect("valid").plugins["cloud"];
         let seconds = [cloud.call_timeout, cloud.poll_timeout]
             .map(|timeout| timeout.map(|duration| duration.as_secs()));
-        assert_eq!((seconds, cloud.max_attempts), ([Some(300), Some(7_200)], Some(2)));
-        for entry in [r#""callTimeout": 0"#, r#""pollTimeout": "2h""#, r#""maxAttempts": 101"#] {
+        assert_eq!((seconds, cloud.max_attempts), ([Some(300), Some(5_400)], Some(2)));
+        for entry in [r#""callTimeout": 0"#, r#""pollTimeout": "8d""#, r#""maxAttempts": 101"#] {
             assert!(settings(&format!(r#"{{"cloud": {{{entry}}}}}"#)).is_err(), "{entry}");
         }
     }
@@ -363,7 +365,7 @@ mod tests {
         for (entry, expected) in [
             (r#""settings": []"#, "`settings` of the plugin `cloud` must be an object of at most 64 KiB"),
             (large.as_str(), "at most 64 KiB"),
-            (r#""stopTimeout": 0"#, "`stopTimeout` of the plugin `cloud` must be seconds, from 1 to 600"),
+            (r#""stopTimeout": 0"#, "`stopTimeout` of the plugin `cloud` must be a duration from 1 to 600"),
         ] {
             let error = settings(&format!(r#"{{"cloud": {{{entry}}}}}"#)).expect_err("not valid").to_string();
             assert!(error.contains(expected), "{error}");

@@ -5,6 +5,7 @@
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_client::settings::{Assignment, ExternalReader};
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Commands of the Pkl language.
 #[derive(Debug, Subcommand)]
@@ -218,9 +219,9 @@ pub(crate) struct PklHost {
     /// Set a variable, read as `env:NAME`; the real environment is then hidden (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) env_var: Vec<Assignment>,
-    /// The time limit for each module, in seconds
-    #[arg(short, long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) timeout: Option<u64>,
+    /// The time limit for each module, in seconds or such as `1h30m`
+    #[arg(short, long, value_name = "DURATION", value_parser = time_limit)]
+    pub(crate) timeout: Option<Duration>,
     /// The cache directory for packages [default: `~/.pkl/cache`]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) cache_dir: Option<PathBuf>,
@@ -343,4 +344,11 @@ pub(super) fn assignment(text: &str) -> Result<Assignment, std::convert::Infalli
         Some((name, value)) => Assignment { name: name.to_owned(), value: Some(value.to_owned()) },
         None => Assignment { name: text.to_owned(), value: None },
     })
+}
+
+/// Parses a duration of at least a second, or a number of seconds.
+pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    let limit = seconds.or_else(|| formwork_core_model::parse_duration(text));
+    limit.filter(|limit| limit.as_secs() >= 1).ok_or("expected a duration of at least `1s`, or a number of seconds")
 }

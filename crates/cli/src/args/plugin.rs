@@ -212,9 +212,21 @@ fn assignment(text: &str) -> Result<(String, String), String> {
 }
 
 fn time_limit(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().map(Duration::from_secs);
-    let limit = seconds.or_else(|| formwork_core_model::parse_duration(text));
-    limit
-        .filter(|limit| (1..=86_400).contains(&limit.as_secs()))
-        .ok_or("expected a duration from `1s` to `1d`, or a number of seconds")
+    let limit = super::pkl::time_limit(text).ok().filter(|limit| limit.as_secs() <= 86_400);
+    limit.ok_or("expected a duration from `1s` to `1d`, or a number of seconds")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_limit_is_a_duration_or_seconds_up_to_a_day() {
+        for (text, seconds) in [("5", 5), ("86400", 86_400), ("10m", 600), ("1h30m", 5_400), ("1d", 86_400)] {
+            assert_eq!(time_limit(text), Ok(Duration::from_secs(seconds)), "{text}");
+        }
+        for text in ["", "0", "1.5", "500ms", "86401", "25h", "soon"] {
+            assert!(time_limit(text).is_err(), "{text}");
+        }
+    }
 }

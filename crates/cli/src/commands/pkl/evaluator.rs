@@ -5,7 +5,6 @@ use crate::context::context;
 use formwork_client::error::EvalError;
 use formwork_client::pkl::Host;
 use formwork_client::settings::{EvalOptions, ProjectOptions};
-use std::time::Duration;
 
 /// Opens an evaluator in a project. `format` is the output format that modules see.
 pub(super) fn in_project(
@@ -47,7 +46,7 @@ fn options(flags: &PklHost) -> EvalOptions {
         no_cache: flags.no_cache,
         no_mirror: flags.no_mirror,
         verbose: flags.verbose,
-        timeout: flags.timeout.map(Duration::from_secs),
+        timeout: flags.timeout,
         trace_mode: flags.trace_mode.map(|mode| match mode {
             TraceMode::Compact => pkl_core::host::TraceMode::Compact,
             TraceMode::Pretty => pkl_core::host::TraceMode::Pretty,

@@ -81,7 +81,7 @@ fn the_timeout_of_an_evaluation_ends_a_download() {
     let silent = Server::silent();
     let eval = reading(&home, &silent.at("/"));
     let began = Instant::now();
-    let ran = home.run(&[&eval[..], &["--timeout", "1"]].concat()).exits(1);
+    let ran = home.run(&[&eval[..], &["--timeout", "1s"]].concat()).exits(1);
     assert!(ran.stderr.contains("timed out"), "{}", ran.stderr);
     assert!(began.elapsed() < Duration::from_secs(60), "a download's own limit is two minutes");
 }

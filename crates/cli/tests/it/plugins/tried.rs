@@ -193,7 +193,7 @@ fn a_plugin_that_hangs_does_not_keep_the_trial() {
     let cloud = source(&home);
     drop_answers(&home, &cloud);
     let began = Instant::now();
-    let report = try_source(&home, &["--timeout", "5"]).exits(1).json();
+    let report = try_source(&home, &["--timeout", "5s"]).exits(1).json();
     assert!(began.elapsed() < Duration::from_secs(120), "{:?}", began.elapsed());
     assert_eq!(report["passed"], false);
     assert!(report["overdue_seconds"] == 5 || !broken(&report).is_empty(), "{report:#}");
