@@ -137,9 +137,14 @@ impl FromStr for ServerUrl {
             _ => return Err(malformed()),
         };
         let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(malformed)?;
+        // `Uri` accepts a port that is no number, and then reports none.
+        let port = match uri.authority().and_then(|authority| authority.as_str().strip_prefix(host)) {
+            Some("" | ":") => default_port,
+            _ => uri.port_u16().ok_or_else(malformed)?,
+        };
         let endpoint = Endpoint::Tcp {
             host: host.trim_start_matches('[').trim_end_matches(']').to_owned(),
-            port: uri.port_u16().unwrap_or(default_port),
+            port,
             prefix: uri.path().trim_end_matches('/').to_owned(),
         };
         Ok(Self { endpoint, tls })
@@ -198,6 +203,14 @@ mod tests {
     #[test]
     fn an_endpoint_never_drops_tls_silently() {
         assert!(matches!("https://example.org".parse::<Endpoint>(), Err(EndpointError::Tls { .. })));
+    }
+
+    #[test]
+    fn a_mistyped_port_is_not_replaced_by_the_default() {
+        for text in ["http://localhost:80800", "https://localhost:50x7", "http://[::1]:80800"] {
+            assert!(matches!(text.parse::<ServerUrl>(), Err(EndpointError::Malformed { .. })), "{text}");
+        }
+        assert_eq!(shown("http://[::1]"), "http://[::1]:80");
     }
 
     #[test]
