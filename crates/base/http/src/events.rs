@@ -27,7 +27,7 @@ pub struct EventParser {
     pub retry: Option<Duration>,
 }
 
-impl Events {
+impl EventParser {
     /// Consumes the next piece of the body, and returns each event that it completes.
     pub fn feed(&mut self, piece: &[u8]) -> Vec<Event> {
         let mut complete = Vec::new();

@@ -350,5 +350,7 @@ pub(super) fn assignment(text: &str) -> Result<Assignment, std::convert::Infalli
 pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     let seconds = text.parse().ok().map(Duration::from_secs);
     let limit = seconds.or_else(|| formwork_core_model::parse_duration(text));
-    limit.filter(|limit| limit.as_secs() >= 1).ok_or("expected a duration of at least `1s`, or a number of seconds")
+    limit
+        .filter(|limit| limit.as_secs() >= 1)
+        .ok_or("expected a duration of at least `1s`, or a number of seconds")
 }
