@@ -4,11 +4,12 @@
 //! declaring the target again loses nothing, and no late write can restore an abandoned resource.
 
 use crate::health::{HealthMonitor, HealthState};
-use crate::stack_policies::Redeclarer;
+use crate::stack_policies::redeclare;
 use formwork_access::actors::{REAPER, system_principal};
 use formwork_access::projects::project_ids;
 use formwork_access::stacks::{DESTROY, stack_request};
 use formwork_access::{Authoriser, authorise};
+use formwork_commands::planning::FormaPlanner;
 use formwork_commands::records::from_rows::rebuild_declarations;
 use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
@@ -46,7 +47,7 @@ pub struct Reaper {
     services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     health: Arc<HealthMonitor>,
-    redeclarer: Arc<Redeclarer>,
+    planner: Arc<FormaPlanner>,
     pipeline: Arc<Pipeline>,
 }
 
@@ -55,14 +56,14 @@ impl Reaper {
         services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
         health: &Arc<HealthMonitor>,
-        redeclarer: &Arc<Redeclarer>,
+        planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             services: services.clone(),
             authoriser: authoriser.clone(),
             health: health.clone(),
-            redeclarer: redeclarer.clone(),
+            planner: planner.clone(),
             pipeline: pipeline.clone(),
         }
     }
@@ -121,15 +122,9 @@ impl Reaper {
             let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
             let named =
                 RequestScope { targets: targets.iter().cloned().collect(), ..RequestScope::default() };
-            let operation = self
-                .redeclarer
-                .redeclare(
-                    caller,
-                    marked_as_reaped(&project, rebuild_declarations(&self.services, &project, &due).await?),
-                    &due,
-                    named,
-                )
-                .await?;
+            let declarations = rebuild_declarations(&self.services, &project, &due).await?;
+            let desired = marked_as_reaped(&project, declarations);
+            let operation = redeclare(&self.planner, &self.pipeline, caller, desired, &due, named).await?;
             Ok(operation.map(|operation| ReapReport { project, targets, operation }))
         })
     }

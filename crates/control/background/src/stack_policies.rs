@@ -56,7 +56,8 @@ pub struct StackPolicies {
     services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     formae: Arc<Formae>,
-    redeclarer: Arc<Redeclarer>,
+    planner: Arc<FormaPlanner>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl StackPolicies {
@@ -64,13 +65,15 @@ impl StackPolicies {
         services: &Arc<Services>,
         authoriser: &Arc<Authoriser>,
         formae: &Arc<Formae>,
-        redeclarer: &Arc<Redeclarer>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             services: services.clone(),
             authoriser: authoriser.clone(),
             formae: formae.clone(),
-            redeclarer: redeclarer.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -264,22 +267,17 @@ impl StackPolicies {
     ) -> Result<Option<OperationId>, ControlError> {
         check_not_paused(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
-        let caller = &self
-            .redeclarer
-            .pipeline
-            .authoriser
-            .authorise(principal, project, Purpose::Apply, effect.into())
-            .await?;
+        let caller =
+            &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effect.into()).await?;
         confine_policy_run(&self.services, caller, project, &stack.doc.label).await?;
-        self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
+        self.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let reaped = reaped_targets(&self.services, project).await?;
         let mut rows = self.services.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
         let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), ..RequestScope::default() };
         let mut resources = rebuild_declarations(&self.services, project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
-        self.redeclarer
-            .redeclare(caller, as_declared(project, stack, resources), &rows, own)
+        redeclare(&self.planner, &self.pipeline, caller, as_declared(project, stack, resources), &rows, own)
             .await
             .map_err(|error| with_reason(error, "reconcile", stack))
     }
@@ -293,43 +291,29 @@ fn with_reason(mut error: ControlError, verb: &str, stack: &StackRecord) -> Cont
     error
 }
 
-/// Applies a desired state that was rebuilt from stored rows, for auto-reconcile and reaping.
-pub struct Redeclarer {
-    planner: Arc<FormaPlanner>,
-    pipeline: Arc<Pipeline>,
-}
-
-impl Redeclarer {
-    pub fn new(planner: &Arc<FormaPlanner>, pipeline: &Arc<Pipeline>) -> Self {
-        Self { planner: planner.clone(), pipeline: pipeline.clone() }
-    }
-
-    /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `scope`.
-    ///
-    /// # Errors
-    /// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
-    pub(crate) async fn redeclare(
-        &self,
-        caller: &AuthorisedCaller,
-        desired: Desired,
-        made_from: &[Row],
-        scope: RequestScope,
-    ) -> Result<Option<OperationId>, ControlError> {
-        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
-        input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
-        input.sources.add(made_from);
-        self.planner.load(caller, &mut input).await?;
-        let options = PlanOptions {
-            for_guards: PlannedCommand::Policy,
-            is_unattended: true,
-            ..PlanOptions::automatic()
-        };
-        let planned = self.planner.plan_desired(caller, input, options).await?;
-        let (prepared, checks) = self.planner.prepare(caller, planned, Vec::new()).await?;
-        let request = AssessRequest { caller, options: &RequestOptions::default(), intent: Intent::Run };
-        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
-        Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
-    }
+/// Applies a desired state built from rows instead of from a forma. Changes nothing outside `scope`.
+///
+/// # Errors
+/// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
+pub(crate) async fn redeclare(
+    planner: &FormaPlanner,
+    pipeline: &Pipeline,
+    caller: &AuthorisedCaller,
+    desired: Desired,
+    made_from: &[Row],
+    scope: RequestScope,
+) -> Result<Option<OperationId>, ControlError> {
+    let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
+    input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
+    input.sources.add(made_from);
+    planner.load(caller, &mut input).await?;
+    let options =
+        PlanOptions { for_guards: PlannedCommand::Policy, is_unattended: true, ..PlanOptions::automatic() };
+    let planned = planner.plan_desired(caller, input, options).await?;
+    let (prepared, checks) = planner.prepare(caller, planned, Vec::new()).await?;
+    let request = AssessRequest { caller, options: &RequestOptions::default(), intent: Intent::Run };
+    let assessed = pipeline.assessor.assess(prepared, request, &checks).await?;
+    Ok(show_or_start(pipeline, assessed, OperationKind::Update).await?.operation)
 }
 
 /// Makes the plan remove the values that have appeared in the properties which a reconciled forma omitted.

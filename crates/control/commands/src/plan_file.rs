@@ -26,7 +26,8 @@ use formwork_deploy::assess::guards::modules::ModuleDecisions;
 use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::{Effects, Purpose};
-use formwork_deploy::describe::changes::StoredSettings;
+use formwork_deploy::describe::changed_parts;
+use formwork_deploy::describe::changes::{StoredSettings, past_changes};
 use formwork_deploy::shared::history::confirmations::latest_confirmations;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
@@ -248,7 +249,7 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::from_request(request, self.pipeline.versions.saved()));
-            let changed = self.pipeline.describer.changed_parts(&planned.plan, &planned.changes);
+            let changed = changed_parts(&self.services, &planned.plan, &planned.changes);
             let confirmations = latest_confirmations(&self.services, &planned.plan.project, &changed).await?;
             let saved = Saved {
                 inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
@@ -381,7 +382,7 @@ impl Formae {
                 .authorise(rest.effects)
                 .await?;
             let plan = concealed.unwrap_or(public.plan);
-            let changes = self.pipeline.describer.past_changes(&plan, &StoredSettings::default());
+            let changes = past_changes(&self.services, &plan, &StoredSettings::default());
             let planned = PlannedForma::past(plan.into(), public.plan_hash, changes);
             Ok(PlannedForma {
                 lookups: public.lookups,

@@ -21,7 +21,7 @@ use formwork_background::job_leases::JobLeases;
 use formwork_background::reap::Reaper;
 use formwork_background::restored::{RestoredWork, pause_restored};
 use formwork_background::rotations::RotationSchedules;
-use formwork_background::stack_policies::{Redeclarer, StackPolicies};
+use formwork_background::stack_policies::StackPolicies;
 use formwork_background::sync::Syncer;
 use formwork_commands::conventions::FrontEndConventions;
 use formwork_commands::formae::{Formae, State};
@@ -274,7 +274,6 @@ impl Control {
         let formae = Arc::new(Formae::new(services, restorer.clone(), &authoriser, &planner, pipeline));
         let instance = Arc::new(Instance::new(services, store, &restorer));
         let health = Arc::new(HealthMonitor::new(services, store, pipeline));
-        let redeclarer = Arc::new(Redeclarer::new(&planner, pipeline));
         let resources = Arc::new(Resources::new(services, store, platform, &authoriser, pipeline));
         let operations = Arc::new(Operations::new(services, store, &authoriser, pipeline));
         let state = Arc::new(State::new(services, &authoriser, &planner, pipeline));
@@ -296,8 +295,8 @@ impl Control {
             rules: Rules::new(services, store, &authoriser, pipeline),
             sync: Syncer::new(services, store, &authoriser, &health, pipeline),
             discovery: Discovery::new(services, store, &authoriser, &health, pipeline),
-            stack_policies: StackPolicies::new(services, &authoriser, &formae, &redeclarer),
-            reaper: Reaper::new(services, &authoriser, &health, &redeclarer, pipeline),
+            stack_policies: StackPolicies::new(services, &authoriser, &formae, &planner, pipeline),
+            reaper: Reaper::new(services, &authoriser, &health, &planner, pipeline),
             job_leases: JobLeases::new(services, store, &instance),
             restored_work: RestoredWork::new(services, store, &authoriser),
             inventory: Inventory::new(services, &formation_views, &health, pipeline),

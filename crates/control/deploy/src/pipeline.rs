@@ -8,7 +8,6 @@ use crate::authorise::EffectAuthoriser;
 use crate::authorise::host::HostChecker;
 use crate::consult::ProviderPlanner;
 use crate::consult::shown_reads::ShownReads;
-use crate::describe::Describer;
 use crate::import::Importer;
 use crate::locate::Locator;
 use crate::observe::Observer;
@@ -34,7 +33,6 @@ pub struct Pipeline {
     pub importer: Arc<Importer>,
     pub provider_planner: Arc<ProviderPlanner>,
     pub preparer: Arc<Preparer>,
-    pub describer: Arc<Describer>,
     pub locks: Arc<LockChecker>,
     pub rules: Arc<RuleRunner>,
     pub assessor: Arc<Assessor>,
@@ -91,7 +89,6 @@ impl Pipeline {
             shown_reads: ShownReads::default(),
         });
         let preparer = Arc::new(Preparer { services: services.clone(), observer: observer.clone() });
-        let describer = Arc::new(Describer { services: services.clone() });
         let locks = Arc::new(LockChecker { services: services.clone(), engine: engine.clone() });
         let rules = Arc::new(RuleRunner::new(services));
         let assessor = Arc::new(Assessor {
@@ -103,7 +100,6 @@ impl Pipeline {
             handler_limits: handler_limits.clone(),
             locks: locks.clone(),
             locator: locator.clone(),
-            describer: describer.clone(),
             observer: observer.clone(),
             rules: rules.clone(),
             approvals: approvals.clone(),
@@ -128,7 +124,6 @@ impl Pipeline {
             importer,
             provider_planner,
             preparer,
-            describer,
             locks,
             rules,
             assessor,

@@ -17,6 +17,7 @@ use formwork_core_model::{
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::assess::assessment::AffectedStacks;
 use formwork_deploy::assess::comparison::digest_of_steps;
+use formwork_deploy::describe::changed_parts;
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::Provenance;
@@ -455,7 +456,7 @@ impl Reviews {
         for names in [&mut stacks, &mut affected].into_iter().filter(|names| names.is_empty()) {
             names.insert("*".to_owned());
         }
-        let parts = self.pipeline.describer.changed_parts(plan, &planned.changes);
+        let parts = changed_parts(&self.services, plan, &planned.changes);
         let confirmations = latest_confirmations(&self.services, &plan.project, &parts).await?;
         Ok(ReviewDoc {
             status: ReviewStatus::Pending,

@@ -16,7 +16,7 @@ use formwork_access::operations::may_see_values;
 use formwork_commands::operations::Operations;
 use formwork_commands::start::PlannedForma;
 use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
-use formwork_deploy::describe::changes::StoredSettings;
+use formwork_deploy::describe::changes::{StoredSettings, past_changes};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::secrets::later_secrets::Scan;
@@ -125,7 +125,7 @@ impl History {
             let secrets = conceal_plan(&self.services, &mut Scan::default(), &record, &mut plan).await?;
             let settings = reader.history_of(id, &HistorySubject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
-            let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
+            let mut changes = past_changes(&self.services, &plan, &settings);
             // The plan does not have the properties of an unchanged resource.
             for change in changes.iter_mut().filter(|change| change.action == "no-op") {
                 change.diff = None;

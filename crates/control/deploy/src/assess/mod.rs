@@ -23,7 +23,6 @@ use crate::assess::overwrite::{Overwrite, find_overwrites};
 use crate::assess::rules::{RuleChecks, RuleRunner};
 use crate::authorise::host::HostChecker;
 use crate::authorise::{AuthorisedCaller, DeniedAction};
-use crate::describe::Describer;
 use crate::describe::changes::PlanChange;
 use crate::locate::Locator;
 use crate::locate::places::Places;
@@ -206,7 +205,6 @@ pub struct Assessor {
     pub(crate) handler_limits: Arc<HandlerLimits>,
     pub(crate) locks: Arc<LockChecker>,
     pub(crate) locator: Arc<Locator>,
-    pub(crate) describer: Arc<Describer>,
     pub(crate) observer: Arc<Observer>,
     pub(crate) rules: Arc<RuleRunner>,
     pub(crate) approvals: Arc<Approvals>,

@@ -3,6 +3,7 @@
 //! It is sealed, so no migration converts it. This file is the one reader of the forms that earlier releases saved.
 
 use crate::assess::{Assessor, Preview, ShownPlan};
+use crate::describe::changed_parts;
 use crate::locate::displacement::TargetConsent;
 use crate::locate::places::Arrivals;
 use crate::prepare::PreparedPlan;
@@ -133,7 +134,7 @@ impl Assessor {
             confirmations: latest_confirmations(
                 &self.services,
                 &plan.project,
-                &self.describer.changed_parts(&plan, &shown.changes),
+                &changed_parts(&self.services, &plan, &shown.changes),
             )
             .await?,
             used: used(&plan, &rows),

@@ -6,7 +6,7 @@ use super::Assessor;
 use super::overwrite::patches::{kept_in, missing_in};
 use super::overwrite::{Overwrite, find_overwrites};
 use crate::authorise::AuthorisedCaller;
-use crate::describe::changes::PlanChange;
+use crate::describe::changes::{PlanChange, changes};
 use crate::observe::drift::{DriftChange, DriftFound};
 use crate::observe::pasted::texts::has_ignored_text;
 use crate::observe::pasted::{SecretSources, StackSecrets, has_new_text};
@@ -56,7 +56,7 @@ impl Assessor {
         let overwrites = find_overwrites(&self.services, prepared).await?;
         let overwrites: BTreeMap<_, _> =
             overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
-        let mut changes = self.describer.changes(prepared);
+        let mut changes = changes(&self.services, prepared);
         let edited: BTreeSet<&str> = rows_with_foreign_text(prepared)
             .filter_map(|row| Some(row.current.as_ref()?.native_id.as_str()))
             .collect();

@@ -1,6 +1,5 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::Describer;
 use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout, stored_code};
 use crate::observe::drift::{ResourceDrift, unabsorbed_drift};
 use crate::prepare::PreparedPlan;
@@ -11,6 +10,7 @@ use formwork_core_model::{
     WriteOnlyRule,
 };
 use formwork_planner::ReferenceNames;
+use formwork_services::services::Services;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -133,28 +133,24 @@ fn concealed(
     Some((row, observed))
 }
 
-impl Describer {
-    /// One change per resource, in the order of the plan.
-    pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
-        let PreparedPlan { plan, rows, observed, partial_texts, provider_values, .. } = prepared;
-        let recreated = crate::prepare::relabelled::recreated(prepared);
-        self.changes_of(&PlanWithState {
-            plan,
-            rows,
-            observed,
-            partial_texts,
-            provider_values,
-            recreated,
-            settings: None,
-        })
-    }
+/// One change per resource, in the order of the plan.
+pub(crate) fn changes(services: &Services, prepared: &PreparedPlan) -> Vec<PlanChange> {
+    let PreparedPlan { plan, rows, observed, partial_texts, provider_values, .. } = prepared;
+    let recreated = crate::prepare::relabelled::recreated(prepared);
+    changes_of(
+        services,
+        &PlanWithState { plan, rows, observed, partial_texts, provider_values, recreated, settings: None },
+    )
+}
 
-    /// The changes of a plan whose rows have changed since.
-    pub fn past_changes(&self, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
-        let observed = &BTreeMap::new();
-        let recreated = BTreeSet::new();
-        let settings = Some(settings);
-        self.changes_of(&PlanWithState {
+/// The changes of a plan whose rows have changed since.
+pub fn past_changes(services: &Services, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
+    let observed = &BTreeMap::new();
+    let recreated = BTreeSet::new();
+    let settings = Some(settings);
+    changes_of(
+        services,
+        &PlanWithState {
             plan,
             rows: &[],
             observed,
@@ -162,189 +158,177 @@ impl Describer {
             provider_values: &[],
             recreated,
             settings,
-        })
-    }
+        },
+    )
+}
 
-    /// Builds one change for each resource, merging the steps that belong together.
-    fn changes_of(&self, basis: &PlanWithState<'_>) -> Vec<PlanChange> {
-        let rows: HashMap<_, _> = basis.rows.iter().map(|row| (&row.id, row)).collect();
-        let mut changes: Vec<PlanChange> = Vec::with_capacity(basis.plan.steps.len());
-        let label_of = labels(basis.plan, &rows);
-        let recreated = &basis.recreated;
-        // The targets at which each stack has objects.
-        let mut targets: HashMap<&StackId, BTreeSet<&str>> = HashMap::new();
-        for row in basis.rows {
-            if let Some(object) =
-                row.current.as_ref().filter(|object| !object.target.name.as_str().is_empty())
-            {
-                targets.entry(&row.stack).or_default().insert(object.target.name.as_str());
-            }
+/// Builds one change for each resource, merging the steps that belong together.
+fn changes_of(services: &Services, basis: &PlanWithState<'_>) -> Vec<PlanChange> {
+    let rows: HashMap<_, _> = basis.rows.iter().map(|row| (&row.id, row)).collect();
+    let mut changes: Vec<PlanChange> = Vec::with_capacity(basis.plan.steps.len());
+    let label_of = labels(basis.plan, &rows);
+    let recreated = &basis.recreated;
+    // The targets at which each stack has objects.
+    let mut targets: HashMap<&StackId, BTreeSet<&str>> = HashMap::new();
+    for row in basis.rows {
+        if let Some(object) = row.current.as_ref().filter(|object| !object.target.name.as_str().is_empty()) {
+            targets.entry(&row.stack).or_default().insert(object.target.name.as_str());
         }
-        for step in basis.plan.steps.iter().filter(|step| !basis.plan.is_covered_by_replacement(step)) {
-            let row = step.row.existing().and_then(|id| rows.get(id).copied());
-            if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last))
-            {
-                // An import and the step after it are shown as one change.
-                adoption.follow(step);
-                adoption.details.follow(basis.plan, step);
-                adoption.details.add_partial_texts(step, basis.partial_texts);
-            } else if let Some(action) = wire_action(basis.plan, step) {
-                let observed = row.and_then(|row| basis.observed.get(&row.id));
-                let concealed = row.and_then(|row| concealed(step, row, observed, &self.services.key));
-                let (row, observed) =
-                    concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
-                let mut details = ChangeDetails::from_step(
-                    self.services.conventions,
-                    basis.plan,
-                    step,
-                    row,
-                    observed,
-                    &label_of,
-                )
-                .with_outputs(step, &*self.services.catalog);
-                if matches!(step.action, Action::Create | Action::Update)
-                    && let (Some(target), Some(used)) = (&details.target, targets.get(&step.stack))
-                {
-                    details.has_other_targets = used.iter().any(|other| *other != target.as_str());
-                }
-                if let (Some(stored), RowRef::Existing(_)) = (basis.settings, &step.row) {
-                    details.settings = stored.of_step(step.id);
-                }
-                let is_idle = action == "no-op" && step.action != Action::Read;
-                if is_idle && details.settings.is_empty() && follows_move(basis.plan, step) {
-                    continue;
-                }
-                details.add_partial_texts(step, basis.partial_texts);
-                details.add_defaults(basis.plan, step, basis.provider_values);
-                details.complete_inner_changes(
-                    row,
-                    observed,
-                    self.services.catalog.hints(),
-                    &self.services.key,
-                );
-                // Settings that are recorded ahead of an update are shown once, with the update.
-                let is_same_row =
-                    |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
-                if let Some(last) =
-                    changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
-                    && (!details.settings.is_empty() || last.action == "no-op" && step.action.has_effect())
-                {
-                    last.details.settings.clear();
-                }
-                let mut change = PlanChange { details, ..self.change(step, action, row, observed) };
-                if row.is_none() && change.physical_resource_id.is_none() {
-                    change.physical_resource_id = guarded_object(basis.plan, step).cloned();
-                }
-                if recreated.contains(&step.id) {
-                    change.drift = Some(Unabsorbed::Gone);
-                }
-                changes.push(change);
-            }
-        }
-        let names = ReferenceNames::from_steps(&basis.plan.steps);
-        // A later step can add properties to a change or take its settings, so the actions are decided last.
-        for PlanChange { action, details, cause, .. } in &mut changes {
-            if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
-                details.add_dependencies(basis.plan, step, &names);
-                if let Some(cause) = cause {
-                    names.qualify(cause, step, &basis.plan.steps);
-                }
-                details.shown_action = ShownAction::from_step(basis.plan, step, details);
-                if step.action == Action::Update && details.shown_action.is_unchanged() {
-                    *action = "no-op";
-                    if step.is_target() {
-                        details.warnings.extend(checkout::note(step));
-                    } else {
-                        details.warnings.push(stored_code::note(step));
-                    }
-                }
-            }
-        }
-        changes
     }
+    for step in basis.plan.steps.iter().filter(|step| !basis.plan.is_covered_by_replacement(step)) {
+        let row = step.row.existing().and_then(|id| rows.get(id).copied());
+        if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last)) {
+            // An import and the step after it are shown as one change.
+            adoption.follow(step);
+            adoption.details.follow(basis.plan, step);
+            adoption.details.add_partial_texts(step, basis.partial_texts);
+        } else if let Some(action) = wire_action(basis.plan, step) {
+            let observed = row.and_then(|row| basis.observed.get(&row.id));
+            let concealed = row.and_then(|row| concealed(step, row, observed, &services.key));
+            let (row, observed) =
+                concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
+            let mut details =
+                ChangeDetails::from_step(services.conventions, basis.plan, step, row, observed, &label_of)
+                    .with_outputs(step, &*services.catalog);
+            if matches!(step.action, Action::Create | Action::Update)
+                && let (Some(target), Some(used)) = (&details.target, targets.get(&step.stack))
+            {
+                details.has_other_targets = used.iter().any(|other| *other != target.as_str());
+            }
+            if let (Some(stored), RowRef::Existing(_)) = (basis.settings, &step.row) {
+                details.settings = stored.of_step(step.id);
+            }
+            let is_idle = action == "no-op" && step.action != Action::Read;
+            if is_idle && details.settings.is_empty() && follows_move(basis.plan, step) {
+                continue;
+            }
+            details.add_partial_texts(step, basis.partial_texts);
+            details.add_defaults(basis.plan, step, basis.provider_values);
+            details.complete_inner_changes(row, observed, services.catalog.hints(), &services.key);
+            // Settings that are recorded ahead of an update are shown once, with the update.
+            let is_same_row =
+                |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
+            if let Some(last) = changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
+                && (!details.settings.is_empty() || last.action == "no-op" && step.action.has_effect())
+            {
+                last.details.settings.clear();
+            }
+            let mut change = PlanChange { details, ..step_change(services, step, action, row, observed) };
+            if row.is_none() && change.physical_resource_id.is_none() {
+                change.physical_resource_id = guarded_object(basis.plan, step).cloned();
+            }
+            if recreated.contains(&step.id) {
+                change.drift = Some(Unabsorbed::Gone);
+            }
+            changes.push(change);
+        }
+    }
+    let names = ReferenceNames::from_steps(&basis.plan.steps);
+    // A later step can add properties to a change or take its settings, so the actions are decided last.
+    for PlanChange { action, details, cause, .. } in &mut changes {
+        if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
+            details.add_dependencies(basis.plan, step, &names);
+            if let Some(cause) = cause {
+                names.qualify(cause, step, &basis.plan.steps);
+            }
+            details.shown_action = ShownAction::from_step(basis.plan, step, details);
+            if step.action == Action::Update && details.shown_action.is_unchanged() {
+                *action = "no-op";
+                if step.is_target() {
+                    details.warnings.extend(checkout::note(step));
+                } else {
+                    details.warnings.push(stored_code::note(step));
+                }
+            }
+        }
+    }
+    changes
+}
 
-    /// The change that a step makes, without its details.
-    fn change(
-        &self,
-        step: &Step,
-        action: &'static str,
-        row: Option<&Row>,
-        observed: Option<&Observation>,
-    ) -> PlanChange {
-        let object = row.and_then(|row| row.current.as_ref());
-        let adopted = match (&step.action, &step.before) {
-            (Action::Adopt { native_id }, Some(seen)) => Some((native_id, seen)),
+/// The change that a step makes, without its details.
+fn step_change(
+    services: &Services,
+    step: &Step,
+    action: &'static str,
+    row: Option<&Row>,
+    observed: Option<&Observation>,
+) -> PlanChange {
+    let object = row.and_then(|row| row.current.as_ref());
+    let adopted = match (&step.action, &step.before) {
+        (Action::Adopt { native_id }, Some(seen)) => Some((native_id, seen)),
+        _ => None,
+    };
+    let current = if let Some((_, seen)) = adopted {
+        current_properties(services, &step.type_name, seen, Some(seen))
+    } else {
+        let seen = match observed {
+            Some(Observation::Present { properties, .. }) => Some(properties),
             _ => None,
         };
-        let current = if let Some((_, seen)) = adopted {
-            self.current(&step.type_name, seen, Some(seen))
-        } else {
-            let seen = match observed {
-                Some(Observation::Present { properties, .. }) => Some(properties),
-                _ => None,
-            };
-            match (object, &step.before) {
-                (Some(object), _) => self.current(&object.type_name, &object.sent, seen),
-                (None, Some(before)) if row.is_none() => self.current(&step.type_name, before, Some(before)),
-                (None, _) => None,
+        match (object, &step.before) {
+            (Some(object), _) => current_properties(services, &object.type_name, &object.sent, seen),
+            (None, Some(before)) if row.is_none() => {
+                current_properties(services, &step.type_name, before, Some(before))
             }
-        };
-        let leftover = match &step.action {
-            Action::Cleanup { native_id } => native_id.as_ref(),
-            _ => None,
-        };
-        let existing = if action == "create" { None } else { object.map(|object| &object.native_id) };
-        let diff = match action {
-            "delete" | "replace-cleanup" | "replace-retained" => None,
-            // The stored arguments may have become secret. The details have them as far as they may be shown.
-            _ if step.action == Action::Read => Some(PlanDiff { desired: desired(step, row), current: None }),
-            "create" => Some(PlanDiff { desired: desired(step, row), current: None }),
-            _ => Some(PlanDiff { desired: desired(step, row), current }),
-        };
-        PlanChange {
-            stack: step.stack.clone(),
-            logical_id: step.label.to_string(),
-            resource_type: step.type_name.clone(),
-            action,
-            physical_resource_id: adopted.map(|(native_id, _)| native_id).or(leftover).or(existing).cloned(),
-            diff,
-            drift: row
-                .zip(observed)
-                .and_then(|(row, seen)| unabsorbed_drift(&self.services, step, row, seen)),
-            cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
-            place: step.place.clone(),
-            details: ChangeDetails::default(),
+            (None, _) => None,
         }
+    };
+    let leftover = match &step.action {
+        Action::Cleanup { native_id } => native_id.as_ref(),
+        _ => None,
+    };
+    let existing = if action == "create" { None } else { object.map(|object| &object.native_id) };
+    let diff = match action {
+        "delete" | "replace-cleanup" | "replace-retained" => None,
+        // The stored arguments may have become secret. The details have them as far as they may be shown.
+        _ if step.action == Action::Read => Some(PlanDiff { desired: desired(step, row), current: None }),
+        "create" => Some(PlanDiff { desired: desired(step, row), current: None }),
+        _ => Some(PlanDiff { desired: desired(step, row), current }),
+    };
+    PlanChange {
+        stack: step.stack.clone(),
+        logical_id: step.label.to_string(),
+        resource_type: step.type_name.clone(),
+        action,
+        physical_resource_id: adopted.map(|(native_id, _)| native_id).or(leftover).or(existing).cloned(),
+        diff,
+        drift: row.zip(observed).and_then(|(row, seen)| unabsorbed_drift(services, step, row, seen)),
+        cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
+        place: step.place.clone(),
+        details: ChangeDetails::default(),
     }
+}
 
-    /// The properties that a resource is compared with: the live ones, or the last applied ones for a type with
-    /// write-only properties. Write-only values are left out.
-    fn current(&self, type_name: &TypeName, sent: &Stored, seen: Option<&Stored>) -> Option<Json> {
-        if is_target(type_name) {
-            // A target has no live state to read.
-            return Some(sent.masked());
-        }
-        let rules = self.services.catalog.get(type_name)?;
-        let properties = &rules.schema().properties;
-        let write_only = properties.iter().filter(|(_, property)| property.hint.write_only);
-        let hidden: Vec<_> = write_only.map(|(name, _)| name.clone()).collect();
-        // Write-only values that are always sent are not compared, so the rest can be compared with the live state.
-        let always_sent = rules.capabilities().write_only == WriteOnlyRule::AlwaysSend;
-        let mut shown = match seen {
-            // A platform type with write-only values is compared as last applied; a plugin's type is compared live.
-            _ if !hidden.is_empty() && !always_sent && !self.services.catalog.is_outside(type_name) => {
-                sent.masked()
-            }
-            Some(properties) => properties.masked(),
-            None if !hidden.is_empty() && !always_sent => sent.masked(),
-            None => return None,
-        };
-        if let Some(members) = shown.as_object_mut() {
-            let is_hidden = |name: &str| hidden.iter().any(|hidden| **hidden == *name);
-            members.retain(|name, _| properties.contains_key(name.as_str()) && !is_hidden(name));
-        }
-        Some(shown)
+/// The properties that a resource is compared with: the live ones, or the last applied ones for a type with
+/// write-only properties. Write-only values are left out.
+fn current_properties(
+    services: &Services,
+    type_name: &TypeName,
+    sent: &Stored,
+    seen: Option<&Stored>,
+) -> Option<Json> {
+    if is_target(type_name) {
+        // A target has no live state to read.
+        return Some(sent.masked());
     }
+    let rules = services.catalog.get(type_name)?;
+    let properties = &rules.schema().properties;
+    let write_only = properties.iter().filter(|(_, property)| property.hint.write_only);
+    let hidden: Vec<_> = write_only.map(|(name, _)| name.clone()).collect();
+    // Write-only values that are always sent are not compared, so the rest can be compared with the live state.
+    let always_sent = rules.capabilities().write_only == WriteOnlyRule::AlwaysSend;
+    let mut shown = match seen {
+        // A platform type with write-only values is compared as last applied; a plugin's type is compared live.
+        _ if !hidden.is_empty() && !always_sent && !services.catalog.is_outside(type_name) => sent.masked(),
+        Some(properties) => properties.masked(),
+        None if !hidden.is_empty() && !always_sent => sent.masked(),
+        None => return None,
+    };
+    if let Some(members) = shown.as_object_mut() {
+        let is_hidden = |name: &str| hidden.iter().any(|hidden| **hidden == *name);
+        members.retain(|name, _| properties.contains_key(name.as_str()) && !is_hidden(name));
+    }
+    Some(shown)
 }
 
 /// Marks the changes that overwrite this drift. They are found by row, since the drift has no stack, and has the old

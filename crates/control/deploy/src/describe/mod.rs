@@ -1,14 +1,8 @@
-//! Turns a plan and its observations into the changes that users see.
+//! Turns a plan and its observations into the changes that users see. It does no I/O.
 
 mod changed_parts;
 pub mod changes;
 pub(crate) mod contents;
 pub mod details;
 
-use formwork_services::services::Services;
-use std::sync::Arc;
-
-/// Turns a plan and its observations into the changes that users see. It does no I/O.
-pub struct Describer {
-    pub(crate) services: Arc<Services>,
-}
+pub use changed_parts::changed_parts;

@@ -5,6 +5,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
+use crate::describe::changed_parts;
 use crate::shared::history::confirmations::later_confirmation;
 use crate::shared::outdated::expected_version;
 use crate::shared::request::options::SavedAt;
@@ -38,7 +39,7 @@ pub(super) async fn check(
             return Err(ControlError::new(ErrorCode::PlanOutdated, message));
         }
     }
-    let parts = context.assessor.describer.changed_parts(plan, &assessment.changes);
+    let parts = changed_parts(&context.assessor.services, plan, &assessment.changes);
     let saved = &context.options.saved_confirmations;
     if let Some(reason) = later_confirmation(&context.assessor.services, &plan.project, &parts, saved).await?
     {
