@@ -1,10 +1,7 @@
-//! Access to a package's files by path, whether they are in memory, in a directory or in an archive.
+//! Access to a package's files by path, whether they are in memory or in an archive.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::ops::Bound;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use pkl_core::host::{Listed, ReadError};
@@ -80,67 +77,6 @@ impl Contents for MemoryContents {
     }
 }
 
-/// Files in a directory. Links out of it aren't followed.
-#[derive(Clone, Debug)]
-pub struct DirectoryContents {
-    root: PathBuf,
-}
-
-impl DirectoryContents {
-    /// The files below a directory.
-    pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into() }
-    }
-
-    /// Resolves a path of the package to the real path of a file. Fails if `..` or a symbolic link leads
-    /// out of the root.
-    fn locate(&self, path: &str) -> Result<PathBuf, ReadError> {
-        let relative = Path::new(path.trim_start_matches('/'));
-        if relative.components().any(|part| !matches!(part, std::path::Component::Normal(_))) {
-            return Err(ReadError::NotFound);
-        }
-        let root = self.root.canonicalize().map_err(|error| read_error(&error))?;
-        let real = self.root.join(relative).canonicalize().map_err(|error| read_error(&error))?;
-        if real.starts_with(root) { Ok(real) } else { Err(ReadError::OutsideRoot) }
-    }
-}
-
-impl Contents for DirectoryContents {
-    fn read(&self, path: &str) -> Result<Vec<u8>, ReadError> {
-        let real = self.locate(path)?;
-        if real.is_dir() {
-            return self.list(&format!("{}/", path.trim_end_matches('/'))).map(names);
-        }
-        let length = real.metadata().map_err(|error| read_error(&error))?.len();
-        if length > LARGEST_FILE {
-            return Err(ReadError::Failed(format!("The file is longer than {LARGEST_FILE} bytes.")));
-        }
-        fs::read(real).map_err(|error| read_error(&error))
-    }
-
-    fn list(&self, path: &str) -> Result<Vec<Listed>, ReadError> {
-        let directory = fs::read_dir(self.locate(path)?).map_err(|error| read_error(&error))?;
-        let mut listed = Vec::new();
-        for entry in directory {
-            let entry = entry.map_err(|error| read_error(&error))?;
-            let kind = entry.file_type().map_err(|error| read_error(&error))?;
-            // Symbolic links, and names that are not UTF-8, are not listed.
-            if let (false, Ok(name)) = (kind.is_symlink(), entry.file_name().into_string()) {
-                listed.push(Listed { name, is_directory: kind.is_dir() });
-            }
-        }
-        Ok(listed)
-    }
-}
-
-/// Converts an I/O error. A path that passes through a file counts as not found.
-pub(crate) fn read_error(error: &io::Error) -> ReadError {
-    match error.kind() {
-        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => ReadError::NotFound,
-        _ => ReadError::Failed(error.to_string()),
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 mod tests {
@@ -154,19 +90,5 @@ mod tests {
         assert_eq!(files.read("/").unwrap(), b"a.pkl\nd\n");
         assert_eq!(files.read("/x"), Err(ReadError::NotFound));
         assert_eq!(files.list("/x/"), Err(ReadError::NotFound));
-    }
-
-    #[test]
-    fn a_directory_is_not_left() {
-        let directory = tempfile::tempdir().unwrap();
-        let inside = directory.path().join("in");
-        fs::create_dir(&inside).unwrap();
-        fs::write(directory.path().join("secret"), "x").unwrap();
-        fs::write(inside.join("a"), "1").unwrap();
-        std::os::unix::fs::symlink("../secret", inside.join("link")).unwrap();
-        let contents = DirectoryContents::new(&inside);
-        assert_eq!(contents.read("/a").unwrap(), b"1");
-        assert_eq!(contents.read("/../secret"), Err(ReadError::NotFound));
-        assert_eq!(contents.read("/link"), Err(ReadError::OutsideRoot));
     }
 }

@@ -26,7 +26,7 @@ mod version;
 
 pub use cache::{Cache, Part};
 pub use client::{Client, FetchError, Offline, Rewrite, Rewriting};
-pub use contents::{Contents, DirectoryContents, MemoryContents};
+pub use contents::{Contents, MemoryContents};
 pub use dependencies::{ProjectDependencies, WarningSink};
 pub use load::{LoadError, load};
 pub use lockfile::{LOCKFILE, Lockfile, LockfileError, Resolved};

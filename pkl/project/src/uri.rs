@@ -193,14 +193,6 @@ impl AssetUri {
 }
 
 impl PackageId {
-    /// A version of the package at `base`, as in `package://example.com/birds`.
-    ///
-    /// # Errors
-    /// The two do not form a valid package URI.
-    pub fn new(base: &str, version: &str) -> Result<Self, UriError> {
-        PackageUri::parse(&format!("{base}@{version}")).map(|uri| uri.id)
-    }
-
     /// The host, perhaps with a port.
     pub fn authority(&self) -> &str {
         &self.0.authority

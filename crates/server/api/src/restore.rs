@@ -54,13 +54,6 @@ pub struct RestoredResource {
     pub lasting_effect: bool,
 }
 
-impl RestoreReport {
-    /// Whether the restore has yet to end.
-    pub fn is_open(&self) -> bool {
-        matches!(self.status.as_str(), "pending" | "running")
-    }
-}
-
 impl RestoredResource {
     /// Whether it is as it was before the apply.
     pub fn is_restored(&self) -> bool {

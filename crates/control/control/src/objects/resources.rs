@@ -65,7 +65,7 @@ impl Resources {
             let record = permit.record("", owner);
             // The create's own transaction writes the audit record, and checks that the project still exists.
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
-            let platform = self.platform.accompanied(Arc::new(decided));
+            let platform = self.platform.with_hooks(Arc::new(decided));
             let made =
                 platform.rest_create(&caller(principal), type_name, project.as_ref(), body, None).await?;
             if made.existed {
@@ -484,11 +484,7 @@ impl Resources {
         project: &ProjectId,
     ) -> Platform {
         let record = permit.record(subject, detail);
-        self.platform.accompanied(Arc::new(WriteCheck {
-            record,
-            made_in: Some(project.clone()),
-            about: None,
-        }))
+        self.platform.with_hooks(Arc::new(WriteCheck { record, made_in: Some(project.clone()), about: None }))
     }
 
     /// The platform for one write to an object. Its transaction audits the permit and checks it again against
@@ -507,7 +503,7 @@ impl Resources {
             catalog: Arc::clone(&self.services.catalog),
         };
         let decided = WriteCheck { record: record.clone(), made_in: None, about: Some(about) };
-        AuditedPlatform { platform: self.platform.accompanied(Arc::new(decided)), record }
+        AuditedPlatform { platform: self.platform.with_hooks(Arc::new(decided)), record }
     }
 
     /// Converts the result of a call. If the check in the transaction denied the write, audits the denial.
