@@ -16,7 +16,7 @@ use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::stored_credentials::with_stored_credentials;
 use crate::planning::stored_variables::StoredVariables;
-use crate::planning::targets::{TargetReplacements, can_wait, mark, still_replaced, target_replacements};
+use crate::planning::targets::{TargetReplacements, mark, still_replaced, target_replacements};
 use crate::planning::validate::{self, check_valid};
 use crate::planning::{FormaPlanInput, FormaPlanner, forced, object_requests, secret_settings, selection};
 use crate::records::effects::{PolicyEdits, cover_policies};
@@ -518,9 +518,7 @@ impl ApplyPlanner {
             .check_replacements_portable(caller, forma, replacements, &output.plan, &input.rows)
             .await?;
         let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
-        if !has_targets
-            || changes_targets(&output.plan) && !can_wait(&self.services, &output.plan, &input.rows).await?
-        {
+        if !has_targets || changes_targets(&output.plan) {
             return Ok(output);
         }
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));

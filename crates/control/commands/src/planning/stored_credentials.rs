@@ -56,7 +56,7 @@ pub(crate) async fn with_stored_credentials(
     Ok(Some(forma))
 }
 
-pub(crate) async fn targets_of_guarded_stacks(
+async fn targets_of_guarded_stacks(
     services: &Services,
     project: &ProjectId,
 ) -> Result<BTreeSet<String>, ControlError> {

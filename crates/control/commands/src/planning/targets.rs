@@ -1,13 +1,11 @@
 //! Finds the shared targets that a forma replaces.
 
-use super::stored_credentials::targets_of_guarded_stacks;
 use crate::records::stacks::origin::Origin;
 use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Path, Plan, Row, RowId, TARGET_STACK,
+    Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Path, Row, RowId, TARGET_STACK,
     is_target_stack,
 };
-use formwork_deploy::shared::targets::adjustment::only_renames_checkout;
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, Target};
 use formwork_services::error::ControlError;
@@ -89,21 +87,6 @@ pub(crate) fn check_destroyed_targets(
         return Err(error.with_diagnostics(found.errors().cloned()));
     }
     Ok(found.warnings().cloned().collect())
-}
-
-/// Whether a plan would ask for an approval only to take a checkout's path out of a root's target. That can wait for the
-/// next change.
-pub(crate) async fn can_wait(services: &Services, plan: &Plan, rows: &[Row]) -> Result<bool, ControlError> {
-    let mut renamed = Vec::new();
-    for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
-        let row = rows.iter().find(|row| step.row.existing() == Some(&row.id));
-        if !row.is_some_and(|row| only_renames_checkout(step, row)) {
-            return Ok(false);
-        }
-        renamed.push(step.label.as_str());
-    }
-    let guarded = targets_of_guarded_stacks(services, &plan.project).await?;
-    Ok(renamed.iter().any(|label| guarded.contains(*label)))
 }
 
 /// Whether a configuration key can change without replacing the target. If the target has no schema hints, the

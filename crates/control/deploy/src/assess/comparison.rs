@@ -10,7 +10,6 @@ use crate::assess::GuardContext;
 use crate::assess::code_edits::CodeEdits;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::changes_state;
-use crate::shared::targets::adjustment::only_renames_checkout;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{
     GroupChanges, InnerAction, OUTPUTS, inner_path, is_declaration, is_inner_change,
@@ -170,8 +169,6 @@ impl ResourceChanges {
                 steps.retain(|step| !is_reread(step));
             }
             steps.retain(|step| !row_of(&step.row).is_some_and(|row| only_reorders(plan, step, row)));
-            // Every open plan has that step until one of them runs.
-            steps.retain(|step| !row_of(&step.row).is_some_and(|row| only_renames_checkout(step, row)));
             let Some(first) = steps.first() else { continue };
             let mut effects = Vec::new();
             let mut origins = Vec::new();

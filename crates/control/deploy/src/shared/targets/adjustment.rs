@@ -6,7 +6,7 @@
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::target_config::{Config, Opaque};
-use formwork_core_model::{Action, Json, Planned, Row, Step, Stored, StoredLeaf, Tree, same};
+use formwork_core_model::{Json, Planned, Row, Stored, StoredLeaf, Tree, same};
 
 /// The setting of a root's target that names its directory, and the start of a value that has no path of a machine.
 const WORKING_DIRECTORY: &str = "workingDirectory";
@@ -34,23 +34,6 @@ pub(crate) fn only_adjusts(stored: &Row, declared: &Row) -> bool {
 pub(crate) fn plans_adjustment(stored: &Row, planned: &Planned) -> bool {
     let Some(object) = &stored.current else { return false };
     is_adjustment(&Config::stored(&object.sent), &Config::planned(planned))
-}
-
-/// Whether a step only names a root's checkout in another way, as it does for a path that an earlier release has stored.
-pub fn only_renames_checkout(step: &Step, row: &Row) -> bool {
-    if !step.is_target() || step.action != Action::Update {
-        return false;
-    }
-    let (Some(object), Some(after)) = (&row.current, &step.after) else { return false };
-    let without_config = |mut properties: Json| {
-        if let Some(config) = properties.get_mut(CONFIG) {
-            *config = Json::Null;
-        }
-        properties
-    };
-    let others_before = without_config(object.sent.comparable());
-    names_same_directory(&Config::stored(&object.sent), &Config::planned(after))
-        && after.comparable().is_some_and(|after| same(&without_config(after), &others_before))
 }
 
 fn is_adjustment(before: &Config, after: &Config) -> bool {

@@ -1,6 +1,6 @@
 //! Compares the stored and the declared configurations of targets. No I/O.
 
-pub mod adjustment;
+pub(crate) mod adjustment;
 pub(crate) mod endpoints;
 pub mod replacement;
 
