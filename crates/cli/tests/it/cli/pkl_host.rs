@@ -188,7 +188,9 @@ fn nothing_of_the_users_own_modules_is_kept() {
     many_modules(&home);
     let old = home.path().join(".cache/formwork/pkl-trees/0123");
     fs::create_dir_all(old.parent().expect("a directory")).expect("made");
-    fs::write(&old, "canary of an earlier release").expect("written");
+    fs::write(&old, "canary of an unused directory").expect("written");
+    let unused = fs::File::options().write(true).open(&old).expect("opened");
+    unused.set_modified(std::time::UNIX_EPOCH).expect("aged");
     home.write(
         "own.pkl",
         "amends \"main.pkl\"\nlocal canaryName = \"canary text\"\nsum = super.sum + canaryName.length\n",

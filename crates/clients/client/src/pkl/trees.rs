@@ -81,17 +81,14 @@ fn is_shared(uri: &str, installed: &[&Path]) -> bool {
         || installed.iter().any(|directory| path.starts_with(directory))
 }
 
-/// Removes the cache files of earlier releases and of directories that are not in use, and temporary files left by
-/// killed processes.
+/// Removes the cache files of directories that are not in use, and temporary files left by killed processes.
 fn remove_obsolete(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let path = entry.path();
-        let is_draft = entry.file_name().to_string_lossy().starts_with(formwork_files::DRAFT_PREFIX);
         let written = entry.metadata().and_then(|found| found.modified());
         let age = written.ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-        if (!is_draft && path.extension().is_none()) || age.is_some_and(|age| age > MAX_AGE) {
+        if age.is_some_and(|age| age > MAX_AGE) {
             // Another process may have removed it already.
-            let _ = fs::remove_file(path);
+            let _ = fs::remove_file(entry.path());
         }
     }
 }
