@@ -1,5 +1,6 @@
 //! Gives the records of earlier releases their present shapes, once, when a store is migrated.
 
+mod eval_runs;
 mod patches;
 mod restore_reports;
 mod review_plans;
@@ -33,6 +34,7 @@ impl Conversion for Migration {
             RUN_INDEX,
             ReportDoc::TYPE,
             tasks::TYPE,
+            eval_runs::TYPE,
         ];
         own.into_iter().chain(formwork_platform::migration::TYPES).collect()
     }
@@ -47,6 +49,7 @@ impl Conversion for Migration {
             REVIEW_TYPE => reviews::converted(tables, &object)?,
             ReportDoc::TYPE => restore_reports::converted(object.doc.clone()),
             tasks::TYPE => tasks::converted(tables, &object)?,
+            eval_runs::TYPE => eval_runs::converted(object.doc.clone()),
             review_plans::TYPE => review_plans::converted(object.doc.clone()),
             DISPLACEMENTS => displacements_of_places(object.doc.clone()),
             STACK_TYPE => return patches::mark_added_objects(tables, &object.id.as_str().into()),

@@ -166,7 +166,7 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
         for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::from_object) {
             let facts: evals::EvalRunFacts = run.system_part()?;
             if facts.has_finished() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
-                if facts.has_passed() {
+                if facts.passed {
                     return Ok(run.object.id);
                 }
                 why = format!("The latest run of version {version}, '{}', did not pass.", run.id);

@@ -101,7 +101,7 @@ pub(in crate::jobs) struct EvalRunFacts {
     pub(super) errored_count: u64,
     pub(super) started_at: Option<String>,
     pub(super) caller: Option<Starter>,
-    passed: bool,
+    pub(in crate::jobs) passed: bool,
     status: String,
 }
 
@@ -114,11 +114,6 @@ impl EvalRunFacts {
     /// Whether the run has come to a verdict. A canceled one has not.
     pub(in crate::jobs) fn has_finished(&self) -> bool {
         matches!(self.status.as_str(), "completed" | "failed")
-    }
-
-    /// Whether the run passed with no item in error. Earlier releases stored `passed` even with such items.
-    pub(in crate::jobs) fn has_passed(&self) -> bool {
-        self.passed && self.errored_count == 0
     }
 }
 
