@@ -164,8 +164,17 @@ impl Connection for PostgresConnection {
     }
 
     /// The statistics are gathered again, because they hold sample values. The server's write-ahead log, and its archives and
-    /// replicas, are out of reach. So is a table that the role does not own: the server skips it.
+    /// replicas, are out of reach. So is a table that the role does not own: the server skips it, so that gets a warning.
     fn erase_remains(&mut self) -> StoreResult<()> {
+        let skipped = "SELECT 1 FROM pg_class c, pg_database d \
+                       WHERE c.oid = to_regclass('formwork.rows') AND d.datname = current_database() \
+                       AND NOT pg_has_role(c.relowner, 'USAGE') AND NOT pg_has_role(d.datdba, 'USAGE')";
+        if !self.with("reading its tables' owner", |session| session.query(skipped, &[]))?.is_empty() {
+            tracing::warn!(
+                "the database may keep old copies of secrets, since this role does not own its tables; \
+                 run `VACUUM (FULL, ANALYZE)` as their owner"
+            );
+        }
         let sql = "VACUUM (FULL, ANALYZE) formwork.objects, formwork.rows, formwork.plans, formwork.journal, \
                    formwork.history, formwork.events, formwork.operations, formwork.object_effects, formwork.blobs";
         self.with("compacting its tables", |session| session.execute(sql, &[])).map(drop)
