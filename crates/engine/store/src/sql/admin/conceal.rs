@@ -93,3 +93,56 @@ fn rewrite(
     let key = table.key.iter().map(|at| param(&record[*at]));
     tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>()).map(drop)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::{Access, Ledger};
+    use crate::{SqliteOptions, SqliteStore};
+    use formwork_core_model::Row;
+    use formwork_store_core::backend::Tables;
+    use serde_json::json;
+
+    /// Removes the member `secret` from each record.
+    struct WithoutSecret;
+
+    impl Concealment for WithoutSecret {
+        fn conceal_row(&mut self, _: &mut dyn Tables, _: &mut Row) -> StoreResult<bool> {
+            Ok(false)
+        }
+
+        fn conceal_record(&mut self, _: PastRecord, record: &mut Json) -> bool {
+            record.as_object_mut().is_some_and(|members| members.shift_remove("secret").is_some())
+        }
+    }
+
+    #[test]
+    fn a_packed_record_loses_only_its_secret_and_the_blob_of_that() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("store.db");
+        drop(SqliteStore::open(&path, &SqliteOptions::default()).unwrap());
+        let mut ledger = Ledger::sqlite(&path, Access::Write).unwrap();
+        let public = json!({ "operation": "op_1", "id": 7, "text": "a".repeat(5_000) });
+        let mut record = public.clone();
+        record["secret"] = json!("canary".repeat(1_000));
+
+        let checked = ledger.transaction(|tables, _| {
+            for (id, sharing) in [("op_1", Sharing::Whole("op_1")), ("op_2", Sharing::Values)] {
+                let body = tables.pack("plan", id, &record, sharing)?;
+                tables.execute("INSERT INTO plans VALUES ($1, $2)", params![id, &body])?;
+            }
+            conceal_past(tables, &mut WithoutSecret)?;
+
+            let bodies = tables.all("SELECT body FROM plans", &[], |row| Ok(row.text(0)?.to_owned()))?;
+            assert_eq!(bodies.len(), 2);
+            for body in bodies {
+                assert_eq!(tables.unpack::<Json>("plan", "op", &body)?, public);
+            }
+            let copies = "SELECT id FROM blobs WHERE body LIKE '%canary%'";
+            assert!(tables.all(copies, &[], |row| row.number(0))?.is_empty());
+            assert!(tables.unused_blobs()?.is_empty());
+            Ok(())
+        });
+        checked.unwrap();
+    }
+}
