@@ -9,9 +9,7 @@ use crate::ahead::{Ahead, Work};
 use crate::detail::DetailedError;
 use crate::error::{Error, ErrorCode, Failure, Raised, SourcePlace, TraceFrame};
 use crate::host::{Cancellation, Dependencies, Limits, ModuleReader, ResourceReader, TraceMode};
-use crate::reader::{
-    Allowed, EnvReader, FileReader, LibraryReader, ModulePathReader, PropertyReader, Readers,
-};
+use crate::reader::{Allowed, EnvReader, FileReader, LibraryReader, PropertyReader, Readers};
 use crate::session::{DetailedSession, Session};
 use crate::store::Store;
 use crate::vm::Vm;
@@ -136,13 +134,6 @@ impl EvaluatorBuilder {
         values: impl IntoIterator<Item = (N, V)>,
     ) -> Self {
         self.resource_reader(PropertyReader::new(values))
-    }
-
-    /// Lets programs read from the directories of a module path.
-    #[must_use]
-    pub fn module_path(self, directories: Vec<std::path::PathBuf>) -> Self {
-        let reader = ModulePathReader::new(directories);
-        self.module_reader(reader.clone()).resource_reader(reader)
     }
 
     /// Which modules may be loaded, those given as text among them; all that have a reader, if nothing is said.

@@ -28,8 +28,6 @@ pub enum RenderErrorCode {
     UnsupportedKey,
     /// An object with both elements and properties or entries.
     MixedMembers,
-    /// An option of the renderer with a value it can't have.
-    InvalidOption,
     /// A name that the format doesn't allow.
     InvalidName,
     /// A member that failed to evaluate.
@@ -48,7 +46,6 @@ impl RenderErrorCode {
             Self::UnsupportedDocument => "render-unsupported-document",
             Self::UnsupportedKey => "render-unsupported-key",
             Self::MixedMembers => "render-mixed-members",
-            Self::InvalidOption => "render-invalid-option",
             Self::InvalidName => "render-invalid-name",
             Self::FailedMember => "render-failed-member",
             Self::TooDeep => "render-too-deep",

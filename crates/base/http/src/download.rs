@@ -48,16 +48,13 @@ pub enum DownloadFailure {
 impl Client {
     /// Gets the body at a URL. The limits cover all redirects together, and the proxy is chosen again
     /// for each.
-    pub async fn download(&self, url: Url, limits: Limits) -> Result<Bytes, DownloadError> {
-        self.download_with(url, limits, |_| HeaderMap::new(), |_| None).await
-    }
-
-    /// As [`download`](Self::download), with further headers. `headers` is called again after each redirect, so that
+    ///
+    /// `headers` gives further headers. It is called again after each redirect, so that
     /// those for one host do not reach another. `rewrite` may name another URL for the target of a redirect.
     ///
     /// # Errors
-    /// As of [`download`](Self::download).
-    pub async fn download_with(
+    /// [`DownloadError`], with the last URL that was requested.
+    pub async fn download(
         &self,
         url: Url,
         limits: Limits,

@@ -77,7 +77,7 @@ impl Client for HttpClient {
         let max_body = usize::try_from(limit).unwrap_or(usize::MAX);
         let limits = Limits { deadline: self.deadline().into(), max_body };
         let headers = |url: &Url| headers::for_url(&self.options.headers, url);
-        let body = block_on(client.download_with(parsed, limits, headers, |url| rewrite(url.as_str())))
+        let body = block_on(client.download(parsed, limits, headers, |url| rewrite(url.as_str())))
             .map_err(|error| failed(error.to_string()))?;
         body.map(Vec::from).map_err(|error| fetch_error(error, limit))
     }

@@ -136,19 +136,12 @@ impl Listeners {
         Ok(())
     }
 
-    /// Adds a TCP address of this machine, and says which one it became (port 0 is any).
+    /// Adds a TCP address of this machine, and says which one it became (port 0 is any). With a certificate, it
+    /// serves only HTTPS.
     ///
     /// # Errors
     /// [`ListenError::NotLoopback`], [`ListenError::InUse`], [`ListenError::Io`].
-    pub async fn tcp(&mut self, address: SocketAddr, exposure: Exposure) -> Result<SocketAddr, ListenError> {
-        self.tcp_with(address, exposure, None).await
-    }
-
-    /// Like [`tcp`](Self::tcp); with a certificate, the address serves only HTTPS.
-    ///
-    /// # Errors
-    /// As of [`tcp`](Self::tcp).
-    pub async fn tcp_with(
+    pub async fn tcp(
         &mut self,
         address: SocketAddr,
         exposure: Exposure,

@@ -8,6 +8,7 @@ mod proxies;
 mod requests;
 mod servers;
 
+use formwork_http::header::HeaderMap;
 use formwork_http::{Client, DownloadError, Error, Limits, Method, Request, parse_url};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -28,6 +29,7 @@ async fn post(client: &Client, url: &str, time: Duration) -> Result<(u16, String
 }
 
 async fn download(client: &Client, url: &str) -> Result<String, DownloadError> {
-    let body = client.download(parse_url(url).unwrap(), limits(PATIENCE)).await?;
+    let body =
+        client.download(parse_url(url).unwrap(), limits(PATIENCE), |_| HeaderMap::new(), |_| None).await?;
     Ok(String::from_utf8_lossy(&body).into_owned())
 }

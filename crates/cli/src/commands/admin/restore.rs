@@ -173,7 +173,7 @@ fn restore_into_empty_ledger(
         keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
     }
     let restored = open(settings, Access::Write)
-        .and_then(|mut ledger| ledger.restore_revoking(&file, later.as_ref()))
+        .and_then(|mut ledger| ledger.restore(&file, later.as_ref()))
         .map_err(failed)?;
     print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
     Ok((restored, data_lock))

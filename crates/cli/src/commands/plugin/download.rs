@@ -98,7 +98,7 @@ impl Address {
             headers
         };
         let client = Client::new(proxies, Roots::default());
-        match client.download_with(self.0.clone(), limits, headers, |_| None).await {
+        match client.download(self.0.clone(), limits, headers, |_| None).await {
             Ok(bytes) => Ok(bytes.into()),
             Err(error) => Err(PluginError::Download { url: self.public(), source: redacted(error.failure) }),
         }

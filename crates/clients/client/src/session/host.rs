@@ -244,7 +244,7 @@ impl Host {
             let mut listeners = Listeners::new();
             listeners.unix(&socket).await?;
             if let Some((address, tls)) = listen {
-                listeners.tcp_with(address, exposure(&control, settings).await?, tls).await?;
+                listeners.tcp(address, exposure(&control, settings).await?, tls).await?;
             }
             let options = ServerOptions {
                 sign_on,

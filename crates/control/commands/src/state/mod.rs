@@ -230,24 +230,12 @@ impl State {
         )))
     }
 
-    /// The resources in the state; or the one at an address, with its properties.
+    /// The resources in the state; or the one at an address, with its properties. If `stack` is given, no other
+    /// stack is read.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not match exactly one resource.
     pub fn entries<'a>(
-        &'a self,
-        principal: &'a Principal,
-        project: Option<&'a ProjectId>,
-        address: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
-        self.entries_in(principal, project, None, address)
-    }
-
-    /// Like [`entries`](Self::entries). If `stack` is given, no other stack is read.
-    ///
-    /// # Errors
-    /// The same.
-    pub fn entries_in<'a>(
         &'a self,
         principal: &'a Principal,
         project: Option<&'a ProjectId>,

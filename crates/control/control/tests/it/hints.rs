@@ -167,7 +167,7 @@ fn seal_of_pin() -> Json {
 }
 
 async fn shown_attributes(world: &World, label: &str) -> Json {
-    let mut entries = world.control.state.entries(&world.admin, None, Some(label)).await.unwrap();
+    let mut entries = world.control.state.entries(&world.admin, None, None, Some(label)).await.unwrap();
     entries.remove(0).attributes.unwrap()
 }
 

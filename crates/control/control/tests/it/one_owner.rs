@@ -51,7 +51,7 @@ impl World {
     }
 
     async fn owners_in_state(&self) -> Vec<String> {
-        let entries = self.control.state.entries(&self.admin, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}@{}", entry.stack, entry.label, entry.target)).collect()
     }
 

@@ -25,7 +25,7 @@ impl World {
     }
 
     pub(crate) async fn shown_state(&self, label: &str) -> Json {
-        let entry = self.control.state.entries(&self.admin, None, Some(label)).await.unwrap().remove(0);
+        let entry = self.control.state.entries(&self.admin, None, None, Some(label)).await.unwrap().remove(0);
         json!({ "properties": entry.properties, "attributes": entry.attributes })
     }
 

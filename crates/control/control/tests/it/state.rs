@@ -50,7 +50,7 @@ impl World {
     }
 
     async fn addresses(&self) -> Vec<String> {
-        let entries = self.control.state.entries(&self.admin, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect()
     }
 

@@ -126,11 +126,14 @@ fn every_table_survives_a_trip_through_postgresql() {
         let url = server.fresh_database();
         let open = |access| Ledger::postgres(&url, access).unwrap();
         assert!(matches!(open(Access::Read).backup(Vec::new()), Err(AdminError::NoLedger)));
-        open(Access::Write).restore(bytes.as_slice()).unwrap();
-        assert!(matches!(open(Access::Write).restore(bytes.as_slice()), Err(AdminError::NotEmpty(_))));
+        open(Access::Write).restore(bytes.as_slice(), None).unwrap();
+        assert!(matches!(open(Access::Write).restore(bytes.as_slice(), None), Err(AdminError::NotEmpty(_))));
         bytes = backup(open(Access::Read));
     }
-    assert_eq!(place.ledger("second").restore(bytes.as_slice()).unwrap().unfinished, [given::id("running")]);
+    assert_eq!(
+        place.ledger("second").restore(bytes.as_slice(), None).unwrap().unfinished,
+        [given::id("running")]
+    );
     let mut after = contents(&place.path("second"));
     for (table, before) in contents(&place.path("first")) {
         assert!(!before.is_empty(), "`fill` leaves the table `{table}` empty");
@@ -210,7 +213,7 @@ fn a_damaged_backup_is_rejected_and_leaves_no_table() {
     let edited = [text.replace("näme", "name"), text.replace("\"row_slots\"", "\"other\"")].map(compressed);
     for damaged in cut.into_iter().chain(edited).chain([flipped, [&bytes[..], b"x"].concat()]) {
         assert!(matches!(verify(damaged.as_slice()), Err(AdminError::Damaged(_))), "{} bytes", damaged.len());
-        assert!(place.ledger("second").restore(damaged.as_slice()).is_err());
+        assert!(place.ledger("second").restore(damaged.as_slice(), None).is_err());
         assert_eq!(contents(&place.path("second")), BTreeMap::new());
     }
     for other in [Vec::new(), b"SQLite format 3\0".to_vec(), compressed("{}\n".to_owned())] {
@@ -230,7 +233,7 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
     assert_eq!(contents(&place.path("old")), before);
     // Tables without records count as empty.
     drop(place.open("new"));
-    assert_eq!(place.ledger("new").restore(bytes.as_slice()).unwrap().summary.header.format, 3);
+    assert_eq!(place.ledger("new").restore(bytes.as_slice(), None).unwrap().summary.header.format, 3);
     migration::migrate(&place.path("new"));
     place.runtime.block_on(migration::assert_whole(&place.open("new")));
 }
@@ -284,7 +287,7 @@ fn rotation_leaves_no_value_under_the_old_key() {
             .map(|server| Ledger::postgres(&server.fresh_database(), Access::Write).unwrap()),
     );
     for mut ledger in ledgers {
-        ledger.restore(bytes.as_slice()).unwrap();
+        ledger.restore(bytes.as_slice(), None).unwrap();
         assert!(matches!(ledger.rotate_key(&key(3), &key(2)), Err(AdminError::OtherKey)));
         assert_eq!(ledger.rotate_key(&key(1), &key(2)).unwrap(), 5);
         assert!(matches!(ledger.rotate_key(&key(2), &key(1)), Err(AdminError::UsedKey)));
@@ -318,7 +321,7 @@ fn a_restore_outdates_open_reviews_and_pruning_keeps_the_outcome_of_applied_ones
     place.runtime.block_on(store.domain(None, None, Box::new(job))).unwrap();
     let bytes = place.backup("first");
     let check = |mut ledger: Ledger, open: &dyn Fn() -> Arc<dyn Store>| {
-        assert_eq!(ledger.restore(bytes.as_slice()).unwrap().outdated_reviews, 2);
+        assert_eq!(ledger.restore(bytes.as_slice(), None).unwrap().outdated_reviews, 2);
         assert_eq!(ledger.prune(Prune::default(), &PlatformDeletionRules).unwrap().operations, 1);
         let store = open();
         let doc =
@@ -344,13 +347,13 @@ fn a_process_that_outlives_a_rotation_stores_nothing() {
     let place = Place::new();
     drop(place.filled("first"));
     let bytes = place.backup("first");
-    place.ledger("second").restore(bytes.as_slice()).unwrap();
+    place.ledger("second").restore(bytes.as_slice(), None).unwrap();
     let mut pairs: Vec<(Arc<dyn Store>, Ledger)> =
         vec![(Arc::new(place.open("second")), place.ledger("second"))];
     if let Some(server) = TestPostgres::shared() {
         let url = server.fresh_database();
         let mut ledger = Ledger::postgres(&url, Access::Write).unwrap();
-        ledger.restore(bytes.as_slice()).unwrap();
+        ledger.restore(bytes.as_slice(), None).unwrap();
         let store = place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap();
         pairs.push((Arc::new(store), ledger));
     }
@@ -413,7 +416,7 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
     assert_eq!(place.runtime.block_on(reader.operations(&"s".into(), 9, 0)).unwrap().total, 1);
     if let Some(server) = TestPostgres::shared() {
         let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
-        ledger.restore(bytes.as_slice()).unwrap();
+        ledger.restore(bytes.as_slice(), None).unwrap();
         let pruned =
             ledger.prune(Prune { audit: true, ..prune(3_600_000, false) }, &PlatformDeletionRules).unwrap();
         assert_eq!(pruned, Pruned { audit_records: 1, ..expected });
@@ -505,7 +508,7 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
     };
     if let Some(server) = TestPostgres::shared() {
         let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
-        ledger.restore(place.backup("store").as_slice()).unwrap();
+        ledger.restore(place.backup("store").as_slice(), None).unwrap();
         check(ledger);
     }
     check(place.ledger("store"));
@@ -595,8 +598,7 @@ fn a_later_backup_only_takes_access_away() {
     set("rule", "sign_on_rule", None);
     let later = LaterAccess::read(place.backup("original").as_slice()).unwrap();
 
-    let done =
-        place.ledger("copy").restore_revoking(early.as_slice(), Some(&later)).unwrap().revocations.unwrap();
+    let done = place.ledger("copy").restore(early.as_slice(), Some(&later)).unwrap().revocations.unwrap();
     assert_eq!([done.revoked, done.changed], [["left", "replaced"], ["demoted (ada)", "rule"]]);
     let copy = place.open("copy");
     let doc = |id| place.runtime.block_on(copy.reader().object(id)).unwrap().map(|object| object.doc);

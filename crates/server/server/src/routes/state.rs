@@ -116,7 +116,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         None => {
             app.control
                 .state
-                .entries_in(&principal, project.as_ref(), query.text(ONLY_STACK.name), address)
+                .entries(&principal, project.as_ref(), query.text(ONLY_STACK.name), address)
                 .await?
         }
     };

@@ -27,8 +27,10 @@ async fn unix_and_tcp_serve_the_same_and_stop_together() {
     let world = World::new().await;
     let mut listeners = Listeners::new();
     listeners.unix(&path).await.expect("bound");
-    let address =
-        listeners.tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback).await.expect("bound");
+    let address = listeners
+        .tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback, None)
+        .await
+        .expect("bound");
     assert_eq!(std::fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
     let shutdown = Shutdown::new();
     let options = ServerOptions { shutdown: shutdown.clone(), ..ServerOptions::default() };
@@ -123,7 +125,7 @@ async fn what_is_in_flight_finishes_when_the_server_stops() {
 async fn listening_beyond_this_machine_is_refused() {
     for address in ["0.0.0.0:0", "[::]:0", "192.0.2.1:80", "[::ffff:192.0.2.1]:80"] {
         let refused = Listeners::new()
-            .tcp(address.parse().expect("an address"), Exposure::Loopback)
+            .tcp(address.parse().expect("an address"), Exposure::Loopback, None)
             .await
             .expect_err("refused");
         assert!(matches!(refused, ListenError::NotLoopback { .. }), "{address}");
@@ -131,7 +133,7 @@ async fn listening_beyond_this_machine_is_refused() {
     }
     assert!(
         Listeners::new()
-            .tcp("[::ffff:127.0.0.1]:0".parse().expect("an address"), Exposure::Loopback)
+            .tcp("[::ffff:127.0.0.1]:0".parse().expect("an address"), Exposure::Loopback, None)
             .await
             .is_ok()
     );
@@ -172,8 +174,10 @@ async fn answer_to(address: std::net::SocketAddr, bytes: &[u8]) -> String {
 async fn what_is_no_request_is_answered_in_the_shape_of_errors() {
     let world = World::new().await;
     let mut listeners = Listeners::new();
-    let address =
-        listeners.tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback).await.expect("bound");
+    let address = listeners
+        .tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback, None)
+        .await
+        .expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
     let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
@@ -216,8 +220,10 @@ async fn a_body_that_looks_like_an_answer_is_left_as_it_is() {
     let made = world.post("/files/upload/base64", body).await;
     let id = made.body["id"].as_str().expect("an id").to_owned();
     let mut listeners = Listeners::new();
-    let address =
-        listeners.tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback).await.expect("bound");
+    let address = listeners
+        .tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback, None)
+        .await
+        .expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
     let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));

@@ -35,7 +35,7 @@ async fn start(files: Option<&(PathBuf, PathBuf)>) -> (SocketAddr, Shutdown, Joi
     let mut listeners = Listeners::new();
     let options = ServerOptions::default();
     let any = "127.0.0.1:0".parse().expect("an address");
-    let address = listeners.tcp_with(any, Exposure::Loopback, tls).await.expect("bound");
+    let address = listeners.tcp(any, Exposure::Loopback, tls).await.expect("bound");
     let shutdown = options.shutdown.clone();
     (address, shutdown, tokio::spawn(run(World::new().await.control, listeners, options, PATIENCE)))
 }

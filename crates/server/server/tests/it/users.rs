@@ -44,7 +44,7 @@ async fn over_the_network_only_the_admin_token_makes_the_first_user() {
     let shutdown = Shutdown::new();
     let mut listeners = Listeners::new();
     let any = "0.0.0.0:0".parse().expect("an address");
-    let bound = listeners.tcp(any, Exposure::Network).await.expect("users may come in");
+    let bound = listeners.tcp(any, Exposure::Network, None).await.expect("users may come in");
     let options = ServerOptions { shutdown: shutdown.clone(), ..ServerOptions::default() };
     let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(1)));
     let endpoint: formwork_api::Endpoint =
@@ -218,7 +218,7 @@ async fn behind_a_proxy_that_is_trusted_each_client_is_a_source_and_behind_any_o
         let shutdown = Shutdown::new();
         let mut listeners = Listeners::new();
         let any = "127.0.0.1:0".parse().expect("an address");
-        let bound = listeners.tcp(any, Exposure::Loopback).await.expect("bound");
+        let bound = listeners.tcp(any, Exposure::Loopback, None).await.expect("bound");
         let options = ServerOptions {
             shutdown: shutdown.clone(),
             trusted_proxies: trusted,

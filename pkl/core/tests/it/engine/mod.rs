@@ -1,7 +1,7 @@
 //! Our evaluator as the corpus knows evaluators.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use pkl_core::reader::{Allowed, FileReader};
+use pkl_core::reader::{Allowed, FileReader, ModulePathReader};
 use pkl_core::{Error, Evaluator, EvaluatorBuilder, ModuleSource};
 use pkl_corpus::{Case, Engine, Failure, NoVerdict, Outcome, Place, Produced, Render};
 use pkl_project::{Cache, LoadError, Offline, Packages, Project, ProjectDependencies, Settings};
@@ -91,13 +91,15 @@ impl Host<'_> {
         }
         let default = || DEFAULT_RESOURCES.map(str::to_owned).to_vec();
         let resources = said(&options.allowed_resources, settings.allowed_resources).unwrap_or_else(default);
+        let module_path = ModulePathReader::new(directories);
         // Freeing changes no result, so every case tests it too.
         let mut builder = Evaluator::builder()
             .free_always()
             .files(files)
             .environment(environment)
             .properties(properties)
-            .module_path(directories)
+            .module_reader(module_path.clone())
+            .resource_reader(module_path)
             .allowed_resources(patterns(&resources));
         if let Some(modules) = said(&options.allowed_modules, settings.allowed_modules) {
             builder = builder.allowed_modules(patterns(&modules));

@@ -17,7 +17,7 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
     let object = BlameQuery { address: format!("a/{BUCKET}"), ..BlameQuery::default() };
     let filter = HistoryFilter { resource: Some(object.address.clone()), ..HistoryFilter::default() };
     for (principal, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(ErrorCode::Forbidden))] {
-        assert_eq!(control.state.entries(principal, None, None).await.unwrap()[0].objects.len(), count);
+        assert_eq!(control.state.entries(principal, None, None, None).await.unwrap()[0].objects.len(), count);
         assert_eq!(control.overview.resources(principal, &search, 10, 0).await.unwrap().total, count);
         assert_eq!(control.history.blame(principal, &call).await.unwrap().objects.len(), count);
         assert_eq!(control.history.blame(principal, &object).await.err().map(|error| error.code), refusal);
@@ -30,9 +30,9 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
 async fn an_address_needs_its_call_only_if_several_have_it() {
     let server = Server::allowing(MODULE_TYPE, &["*"]).await;
     let state = &server.control.state;
-    let found = state.entries(&server.admin, None, Some(BUCKET)).await.unwrap();
+    let found = state.entries(&server.admin, None, None, Some(BUCKET)).await.unwrap();
     assert_eq!(found[0].label, format!("a/{BUCKET}"));
     server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
-    let error = state.entries(&server.admin, None, Some(BUCKET)).await.unwrap_err();
+    let error = state.entries(&server.admin, None, None, Some(BUCKET)).await.unwrap_err();
     assert!(error.message.contains("`a/a/cloud_bucket.this`, `b/b/cloud_bucket.this`"), "{error}");
 }

@@ -18,7 +18,7 @@ async fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
     patch["Stacks"] = json!([]);
     patch["KnownStacks"] = json!(["net"]);
     site.run(site.patch_request(patch)).await.unwrap();
-    let entries = async || site.control.state.entries(&site.admin, None, None).await.unwrap();
+    let entries = async || site.control.state.entries(&site.admin, None, None, None).await.unwrap();
     let policies: Vec<_> = entries().await.iter().map(|entry| entry.deletion_policy).collect();
     assert_eq!(policies, [DeletionPolicy::Retain, DeletionPolicy::Retain, DeletionPolicy::Delete]);
 

@@ -78,23 +78,11 @@ impl Ledger {
 
     /// Fills an empty ledger from a backup and brings its tables to the newest format, all in one transaction. The records
     /// of an older format still need [`migrate`](Self::migrate). The ledger gets a [`RestoreRecord`], which makes the first
-    /// process that opens it pause its work.
+    /// process that opens it pause its work. The credentials that a `later` backup lacks stay revoked.
     ///
     /// # Errors
-    /// The ledger is not empty, the backup is damaged, or the store fails.
-    pub fn restore(&mut self, input: impl Read) -> Result<Restored, AdminError> {
-        self.restore_revoking(input, None)
-    }
-
-    /// Like [`restore`](Self::restore), but the credentials that a later backup lacks stay revoked.
-    ///
-    /// # Errors
-    /// Also [`AdminError::NotLater`].
-    pub fn restore_revoking(
-        &mut self,
-        input: impl Read,
-        later: Option<&LaterAccess>,
-    ) -> Result<Restored, AdminError> {
+    /// The ledger is not empty, the backup is damaged, or the store fails; [`AdminError::NotLater`].
+    pub fn restore(&mut self, input: impl Read, later: Option<&LaterAccess>) -> Result<Restored, AdminError> {
         let reader = Reader::new(input)?;
         let dialect = self.dialect;
         self.transaction(|tables, format| {
