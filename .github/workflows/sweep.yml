@@ -23,9 +23,6 @@ jobs:
   sweep:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    env:
-      CARGO_INCREMENTAL: "0"
-      CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v5
         with:

@@ -22,7 +22,8 @@ const NEVER_USES: [(&str, &[&str]); 4] = [
 const BEHIND_CONTROL: &[&str] = &["planner", "deploy", "commands"];
 
 /// Crates, and those that they may not depend on at any depth. A name that ends in `-` is a prefix.
-const NEVER_REACHES: [(&str, &[&str]); 5] = [
+const NEVER_REACHES: [(&str, &[&str]); 6] = [
+    ("planner", &["plugin", "store-core"]),
     ("engine-core", &["plugin", "store-core"]),
     ("engine", &["forma-model", "formation"]),
     ("control", &["pkl-", "store"]),
