@@ -72,7 +72,7 @@ impl Instance {
             for open in self.services.runs.interrupted().await? {
                 match open.record {
                     Ok(record) => {
-                        interrupted.push(InterruptedOperation::load(&*self.services.reader, record).await?)
+                        interrupted.push(InterruptedOperation::load(&*self.services.reader, record).await?);
                     }
                     Err(error) => {
                         tracing::error!(operation = %open.id, %error, "an operation can't be recovered");

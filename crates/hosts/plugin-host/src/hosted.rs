@@ -304,7 +304,7 @@ impl Hosted {
         };
         match self.call(context, message, send).await {
             Ok((Some(answer), millis)) => answer.into_outcome(&self.plugin_name(), millis),
-            Ok((None, _)) => formwork_plugin::ResourcePlugin::delete(self, context, delete).await,
+            Ok((None, _)) => ResourcePlugin::delete(self, context, delete).await,
             Err(error) => error.into_progress(Operation::Delete),
         }
     }

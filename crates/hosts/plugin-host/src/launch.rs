@@ -372,7 +372,7 @@ async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error>
 
 /// Formats an error and its causes as one line that is safe to display.
 pub(crate) fn chain(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut text = match error.downcast_ref::<tonic::Status>() {
+    let mut text = match error.downcast_ref::<Status>() {
         Some(status) if status.message().is_empty() => status.code().description().to_owned(),
         Some(status) => status.message().to_owned(),
         None => error.to_string(),

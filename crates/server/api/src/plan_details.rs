@@ -25,7 +25,7 @@ pub struct PlanDetails {
     pub users: Vec<crate::StackUser>,
     /// The resources that the plan has not read. Absent if it was to read all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refresh: Option<crate::PlanRefresh>,
+    pub refresh: Option<PlanRefresh>,
     /// Whether a failure of its apply is restored. The warnings `cannot-be-undone` name the exceptions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restores: bool,

@@ -12,7 +12,7 @@ use formwork_forma_model::expansion::{Expanded, Expansion, SourceCall};
 use formwork_forma_model::observers::Completeness;
 use serde_json::json;
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// The most empty lookups that an error names.
 const MAX_NOTES: usize = 3;

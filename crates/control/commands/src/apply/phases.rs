@@ -352,7 +352,7 @@ impl ApplyPlanner {
             let secrets = formwork_planner::decide_new_labels(&input.request(&self.planner)).moved_secrets;
             self.planner.check_no_users_elsewhere(input, secrets).await?;
         }
-        crate::planning::lookups::checks::check_undisturbed(&request.forma, plan)?;
+        lookups::checks::check_undisturbed(&request.forma, plan)?;
         lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
         self.check_computable_outputs(caller, &whole.forma, plan).await?;

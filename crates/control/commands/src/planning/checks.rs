@@ -67,7 +67,9 @@ impl FrontEndChecks for CommandChecks<'_> {
         // A patch replaces only the objects that it names.
         let reconciled = (self.options.mode == Some(Mode::Reconcile)).then_some(&*self.options.forma);
         let of_deletes = match of_stacks {
-            Ok(warnings) => check_plan_deletes(stacks, context, reconciled).await.map(|()| warnings),
+            Ok(warnings) => {
+                check_plan_deletes(&self.planner.services, context, reconciled).await.map(|()| warnings)
+            }
             refused => refused,
         };
         for result in [of_deletes, origin.check_shared(shared)] {

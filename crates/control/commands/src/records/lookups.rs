@@ -69,9 +69,9 @@ pub async fn recorded_answers(
 }
 
 /// Replaces the capabilities among the lookups that a stack keeps with those of a patch, which expands whole sources too.
-pub(crate) fn keep_capabilities(forma: &Forma, stack: &str, kept: &mut Vec<Lookup>) {
+pub(crate) fn keep_capabilities(forma: &Forma, stack: &str, recorded: &mut Vec<Lookup>) {
     for lookup in kept(forma, stack).into_iter().filter(Lookup::is_of_capabilities) {
-        kept.retain(|earlier| !earlier.asks_as(&lookup));
-        kept.push(lookup);
+        recorded.retain(|earlier| !earlier.asks_as(&lookup));
+        recorded.push(lookup);
     }
 }

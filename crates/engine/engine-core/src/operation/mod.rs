@@ -197,7 +197,7 @@ impl Operation {
             Input::Logged { call, notes } => self.on_logged(now, call, &notes),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
             Input::OwnersFound { step, kind, found } => {
-                self.on_owners(now, TrackKey::from_intent(step, kind), found)
+                self.on_owners(now, TrackKey::from_intent(step, kind), found);
             }
             Input::SurvivingObjectsChecked(damage) => self.surviving_objects.on_checked(damage),
             Input::SideEffectsRead(effects) => self.on_side_effects(now, effects),

@@ -498,7 +498,7 @@ impl Driver {
                     self.work.find_owners(query, row, Arc::clone(&self.owners), reads);
                 }
                 Act::CheckSurvivingObjects => {
-                    self.work.check_surviving_objects(self.surviving_objects.check(&self.operation))
+                    self.work.check_surviving_objects(self.surviving_objects.check(&self.operation));
                 }
                 Act::ReadSideEffects => self.work.read_side_effects(self.side_effects.find(&self.operation)),
                 // Permit requests were removed from the batch before the commit.

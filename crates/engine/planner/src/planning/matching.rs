@@ -96,7 +96,7 @@ impl<'a> RequestIndex<'a> {
         for (node, row) in labelled.into_iter().enumerate() {
             match row.filter(|row| self.request.rows[*row].is_live()) {
                 Some(row) if self.nodes[node].row != Some(row) => {
-                    self.separations.push(Separation { node, row })
+                    self.separations.push(Separation { node, row });
                 }
                 None if !candidates.is_empty() => self.match_renamed_move(node, &candidates),
                 _ => {}

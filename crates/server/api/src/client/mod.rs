@@ -62,24 +62,24 @@ pub struct Client {
     prefix: String,
     bearer: Option<Secret<String>>,
     /// Supplies the token in place of `bearer`.
-    renewing: Option<std::sync::Arc<dyn Bearer>>,
+    renewing: Option<Arc<dyn Bearer>>,
     traceparent: Option<HeaderValue>,
     /// The value of [`SOURCE_HEADER`](crate::SOURCE_HEADER).
     source: Option<String>,
     /// The value of [`PROVIDERS_HEADER`](crate::PROVIDERS_HEADER).
     provider_versions: Option<String>,
     /// Supplies the value of [`EPHEMERAL_HEADER`](crate::EPHEMERAL_HEADER).
-    ephemeral: Option<std::sync::Arc<EphemeralSupply>>,
+    ephemeral: Option<Arc<EphemeralSupply>>,
     /// The value of [`ENVIRONMENT_HEADER`](crate::ENVIRONMENT_HEADER).
     environment: Option<String>,
     /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
-    project_rules: Option<std::sync::Arc<str>>,
+    project_rules: Option<Arc<str>>,
     parallelism: Option<std::num::NonZeroU16>,
     /// The value of [`EMERGENCY`](crate::EMERGENCY).
     emergency: Option<String>,
     /// The value of [`DEFAULT_PROJECT`](crate::DEFAULT_PROJECT).
     default_project: Option<String>,
-    observer: Option<std::sync::Arc<dyn RequestObserver>>,
+    observer: Option<Arc<dyn RequestObserver>>,
     timeout: Option<Duration>,
     max_answer: usize,
 }
@@ -185,7 +185,7 @@ impl Client {
         mut self,
         supply: impl Fn() -> Result<Option<Secret<String>>, ClientError> + Send + Sync + 'static,
     ) -> Self {
-        self.ephemeral = Some(std::sync::Arc::new(supply));
+        self.ephemeral = Some(Arc::new(supply));
         self
     }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ErrorDetail;
-use HttpMethod::{Delete, Get, Post};
+use HttpMethod::{Delete, Get, Patch, Post, Put};
 use formwork_test_server::Server;
 use std::convert::Infallible;
 use std::fmt::Write as _;
@@ -179,7 +179,7 @@ async fn a_read_whose_connection_breaks_is_sent_once_more_and_no_oftener() {
 
 #[tokio::test]
 async fn what_may_have_an_effect_is_sent_once() {
-    for method in [HttpMethod::Post, HttpMethod::Put, HttpMethod::Patch, HttpMethod::Delete] {
+    for method in [Post, Put, Patch, Delete] {
         let (client, server) = breaking(&[0]);
         let error = client.request(method, "/x", &[], None).await.expect_err("broken");
         assert!(matches!(error, ClientError::Transport(TransportError::Broken { .. })), "{error:?}");
@@ -204,12 +204,12 @@ async fn ephemeral_values_go_only_with_requests_that_can_run_a_root() {
     let script = Script::from_answers(&[(204, ""); 6]);
     let client = script.client().with_ephemeral_values(|| Ok(Some(Secret::new("sesame".to_owned()))));
     for (method, path, is_sent) in [
-        (HttpMethod::Post, "/commands", true),
-        (HttpMethod::Post, "/reviews/r/apply", true),
-        (HttpMethod::Get, "/stacks/s/drift", true),
-        (HttpMethod::Get, "/commands/c/status", false),
-        (HttpMethod::Get, "/reviews", false),
-        (HttpMethod::Post, "/reviews/r/approve", false),
+        (Post, "/commands", true),
+        (Post, "/reviews/r/apply", true),
+        (Get, "/stacks/s/drift", true),
+        (Get, "/commands/c/status", false),
+        (Get, "/reviews", false),
+        (Post, "/reviews/r/approve", false),
     ] {
         client.request(method, path, &[], None).await.expect("answered");
         assert_eq!(script.seen().pop().expect("a request").contains("sesame"), is_sent, "{path}");

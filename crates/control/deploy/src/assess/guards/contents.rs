@@ -128,7 +128,7 @@ impl Assessor {
                 match same_scope {
                     Sameness::Different => {}
                     _ if hidden.contains(loss.contained_object.stack) => {
-                        found.push(loss.concealed(same_scope))
+                        found.push(loss.concealed(same_scope));
                     }
                     _ => found.push(loss.diagnostic(same_scope, &stack_names)),
                 }

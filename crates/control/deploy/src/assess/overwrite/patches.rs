@@ -38,7 +38,7 @@ pub fn missing_patches<'a>(plan: &'a Plan, rows: &'a [Row]) -> BTreeMap<&'a RowI
         match &row.current {
             Some(object) if missing.is_deleted() => missing.undone = missing.mark.properties(&object.sent),
             Some(object) if PatchMark::from_metadata(&step.metadata).is_none() => {
-                missing.compare(plan, object)
+                missing.compare(plan, object);
             }
             None if row.intent.is_none() => continue,
             _ => {}

@@ -246,7 +246,7 @@ const SCHEMES: &[&str] = &["", "bearer", "basic", "token", "apikey", "bot", "key
 /// so `Bearer {{secret:sec_…}}` is shown unmasked.
 fn credential_paths(tool: Node<'_>) -> Vec<Path> {
     let mut paths = Vec::new();
-    pipeline::for_each_tool(tool, &mut |at, tool| {
+    for_each_tool(tool, &mut |at, tool| {
         for part in ["execute", "mcp"] {
             let Some(request) = tool.member(part) else { continue };
             let path = at.key(part);
