@@ -204,7 +204,7 @@ fn parse_entry(
             "stopTimeout" => parsed.stop_timeout = Some(timeout(600, "a duration from 1 to 600 seconds")?),
             "callTimeout" => parsed.call_timeout = Some(timeout(3_600, "a duration from 1 to 3600 seconds")?),
             "pollTimeout" => {
-                parsed.poll_timeout = Some(timeout(604_800, "a duration from 1 second to 7 days")?)
+                parsed.poll_timeout = Some(timeout(604_800, "a duration from 1 second to 7 days")?);
             }
             "maxAttempts" => {
                 let count = value.as_u64().and_then(|count| u32::try_from(count).ok());
