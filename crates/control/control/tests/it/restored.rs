@@ -2,8 +2,8 @@
 
 use crate::world::{Cloud, World, forma};
 use crate::{DOWN, MINUTE, Paused};
-use formwork_control::{HealthState, PolicyTimers, Principal, RestoreDecision};
-use formwork_core_model::{ErrorCode, Json, Timestamp};
+use formwork_control::{HealthState, PolicyTimers, Principal, RestoreDecision, pause_restored};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, Timestamp};
 use formwork_store::{DomainTx, MemOptions, MemStore, NewObject, RestoreRecord, RestoreStage, Store};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ async fn world() -> (World, Arc<MemStore>) {
     (World::over(store.clone(), clock, Cloud::default()).await, store)
 }
 
-/// Leaves the record that a restore leaves, and returns the names of the stacks that are then paused.
+/// Leaves the record of a restore, pauses the work as the next start does, and returns the names of the stacks that are then paused.
 pub(crate) async fn restore(world: &World, store: &MemStore) -> Vec<Json> {
     let job = |tx: &mut dyn DomainTx| {
         let doc = json!(RestoreRecord {
@@ -36,6 +36,7 @@ pub(crate) async fn restore(world: &World, store: &MemStore) -> Vec<Json> {
         Ok(Json::Null)
     };
     store.domain(None, None, Box::new(job)).await.unwrap();
+    pause_restored(store, &InstanceKey::from_bytes([3; 32])).await.unwrap();
     paused(world).await
 }
 

@@ -272,6 +272,10 @@ fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
         "{marks:?}"
     );
     before.remove("history");
+    // Only the history, which this test has dropped, used the blobs that are gone.
+    let blobs = before.get_mut("blobs").unwrap();
+    assert_eq!(blobs.len() - after["blobs"].len(), 4);
+    blobs.retain(|blob| after["blobs"].contains(blob));
     assert_eq!(after, before);
 }
 
