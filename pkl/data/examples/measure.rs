@@ -1,4 +1,4 @@
-//! How fast rendering, reading and matching are: `cargo run --profile=dist -p pkl-data --example measure`.
+//! How fast rendering, reading and matching are: `cargo run --release -p pkl-data --example measure`.
 
 use std::hint::black_box;
 use std::time::Instant;

@@ -1,6 +1,6 @@
 //! How fast text is cut into tokens and read into a tree.
 //!
-//! `cargo run --profile=dist -p pkl-parser --example speed [file…]`; without files, a text of about 4 MB.
+//! `cargo run --release -p pkl-parser --example speed [file…]`; without files, a text of about 4 MB.
 
 use std::fmt::Write;
 use std::hint::black_box;

@@ -72,7 +72,7 @@ impl Bench {
             });
             Response::json(completion.to_string())
         });
-        let host = AgentHost::start(&crate::cargo::formwork(bin, "dist")?, &[])?;
+        let host = AgentHost::start(&crate::cargo::formwork(bin, "release")?, &[])?;
         let template = json!({
             "resources": {
                 "Provider": { "type": "ai_provider", "properties": {

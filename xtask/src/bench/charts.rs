@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     for argument in &options.operands {
         let chart = Path::new(argument);
         let chart = chart.canonicalize().map_err(|source| file_error(chart, source))?;
-        let times = measure(&Project::new(options.bin, "dist")?, &chart, &programs)?;
+        let times = measure(&Project::new(options.bin, "release")?, &chart, &programs)?;
         let name = chart.file_name().unwrap_or_default().to_string_lossy();
         let _ = writeln!(report, "| {name} | {} |", times.map(seconds).join(" | "));
     }

@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments, &["--objects"])?;
     let count: usize = options.number("--objects", 500)?;
     let terraform = Terraform::locate()?;
-    let project = Project::new(options.bin, "dist")?;
+    let project = Project::new(options.bin, "release")?;
     project.declare(&["core/ConfigMap"], &FORMA.replace("COUNT", &count.to_string()))?;
     let directory = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
     let file = directory.path().join("main.tf");

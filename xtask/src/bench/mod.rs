@@ -61,7 +61,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 pub(crate) fn parts() -> Result<(), TaskError> {
     for (package, example, title) in PROGRAMS {
         eprintln!("xtask: {package} {example}");
-        let arguments = ["run", "--quiet", "--profile=dist", "--locked", "-p", package, "--example", example];
+        let arguments = ["run", "--quiet", "--release", "--locked", "-p", package, "--example", example];
         let figures = output("cargo", &arguments)?;
         println!("## {title}\n\n`cargo {}`\n\n```text\n{}\n```\n", arguments.join(" "), figures.trim_end());
     }

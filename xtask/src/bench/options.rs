@@ -53,7 +53,7 @@ impl<'a> Options<'a> {
 
     /// The binary. Without `--bin` it is built.
     pub(crate) fn formwork(&self) -> Result<PathBuf, TaskError> {
-        cargo::formwork(self.bin, "dist")
+        cargo::formwork(self.bin, "release")
     }
 
     /// Prints a report. With `--write` it replaces the lines of `docs/performance.md` between the markers of `name`.

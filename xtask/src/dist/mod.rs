@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     if binary.is_none() {
         build(&target)?;
     }
-    let binary = binary.unwrap_or_else(|| builds.join(&target).join("dist/formwork"));
+    let binary = binary.unwrap_or_else(|| builds.join(&target).join("release/formwork"));
     if target.ends_with("-musl") {
         require_static(&binary)?;
     }
@@ -84,10 +84,8 @@ fn prepare(target: &str) -> Result<(), TaskError> {
 }
 
 fn build(target: &str) -> Result<(), TaskError> {
-    eprintln!(
-        "building formwork for {target} with the profile `dist`; this takes about 50 minutes of processor time"
-    );
-    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork", "--target", target])
+    eprintln!("building formwork for {target}; this takes about 40 minutes of processor time");
+    output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork", "--target", target])
         .map(drop)
 }
 

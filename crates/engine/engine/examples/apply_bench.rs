@@ -1,7 +1,7 @@
 //! Measures the engine's overhead: applies plans against an in-memory provider that responds immediately, on SQLite
 //! with durable commits. Prints one line per measurement; run it in a release build.
 //!
-//! `cargo run --profile=dist -p formwork-engine --example apply_bench [resources]`
+//! `cargo run --release -p formwork-engine --example apply_bench [resources]`
 
 #[path = "../tests/it/common/plans.rs"]
 #[allow(

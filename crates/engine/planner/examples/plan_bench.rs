@@ -1,7 +1,7 @@
 //! How long planning takes: 1,000, 10,000 and 100,000 resources with twice as many references, with
 //! nothing changed, one resource changed, and one whose change reaches all that follow it.
 //!
-//! `cargo run --profile=dist -p formwork-planner --example plan_bench`
+//! `cargo run --release -p formwork-planner --example plan_bench`
 
 use formwork_core_model::{
     Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, GainedSafeguard, Generation,

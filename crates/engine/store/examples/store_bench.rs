@@ -1,6 +1,6 @@
 //! Prints how many units per second the stores commit, one at a time and in groups.
 //!
-//! `cargo run --profile=dist -p formwork-store --example store_bench [directory]`
+//! `cargo run --release -p formwork-store --example store_bench [directory]`
 #![expect(clippy::unwrap_used, reason = "a measurement that fails has nothing to clean up")]
 
 use formwork_rig::TestPostgres;

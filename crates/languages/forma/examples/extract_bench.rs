@@ -1,6 +1,6 @@
 //! Measures the time to write ten thousand resources as a forma.
 //!
-//! `cargo run --profile=dist -p formwork-forma --example extract_bench [RESOURCES]`
+//! `cargo run --release -p formwork-forma --example extract_bench [RESOURCES]`
 
 use formwork_core_model::{Json, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, Visibility};
 use formwork_forma::extract::ClassShape;

@@ -1,4 +1,4 @@
-//! Prints how long templates of several sizes take: `cargo run --profile=dist -p formwork-formation
+//! Prints how long templates of several sizes take: `cargo run --release -p formwork-formation
 //! --example lower_bench`.
 
 use formwork_core_model::{
