@@ -3,6 +3,7 @@
 Without emulators, a copy of the archive stands for the function, and a file for the parameter with the URL.
 """
 
+import base64
 import contextlib
 import hashlib
 import json
@@ -18,10 +19,6 @@ from postgres_server import Postgres
 FORMAE = Path(__file__).parent / "shop_service"
 PROD = ("--environment", "prod")
 HANDLER = "def handler(event, context):\n    return {!r}\n"
-# The undo has neither the earlier archive nor the earlier text around the password.
-NOT_AT_HAND = {"api", "url"}
-# The role in the URL that stays may need its new grant.
-STILL_NEEDED = {"customers"}
 
 NEW_GRANT = '  (grant) { label = "customers"; object = "customers"; privileges { "SELECT"; "UPDATE" } }\n'
 # Nobody has created this table.
@@ -58,7 +55,12 @@ class Site:
         """The digest of the archive that was uploaded."""
         if self.account:
             return str(self.account.client("lambda").get_function_configuration(FunctionName="api")["CodeSha256"])
-        return " ".join(hashlib.sha256(file.read_bytes()).hexdigest() for file in self.directory.glob("*.zip"))
+        return " ".join(map(self.digest, self.directory.glob("*.zip")))
+
+    @staticmethod
+    def digest(archive: Path) -> str:
+        """As Lambda writes it."""
+        return base64.b64encode(hashlib.sha256(archive.read_bytes()).digest()).decode()
 
     def url(self) -> str:
         if self.account:
@@ -148,38 +150,43 @@ class Service:
             job.edit("main.pkl", "@/postgres?", "@/postgress?")
             job.edit("main.pkl", "  orders\n", f"  orders\n{NEW_GRANT}{FAILING_GRANT}")
             job.push("Release the invoices")
-            output = job.formwork(".", "apply", "--yes", "--on-failure", "restore", *PROD, codes=(1,), warns=("cannot-be-undone",))
+            output = job.formwork(".", "apply", "--yes", "--on-failure", "restore", *PROD, codes=(1,))
             output.shows("✗ create POSTGRES::Database::Grant invoices")
-            left = labels(output, r"^  (?:not restored|not checked|kept) `([\w-]+)`")
-            self.require_true_report(output, left, NOT_AT_HAND)
-            warned = labels(output, r"^warning\[cannot-be-undone\][^`]*`([\w-]+)`")
-            require(left <= warned, f"the plan has not warned of {left - warned}:\n{output.stderr}")
+            left = re.findall(r"^  (?:not restored|not checked|kept) `.*", output.stdout + output.stderr, re.MULTILINE)
+            require(not left, f"the restore is incomplete: {left}")
+            self.require_good_release(output)
 
     def release(self) -> None:
-        with self.job("The next release succeeds, but is bad") as job:
+        saved = self.team.scratch / "next.plan"
+        with self.job("Plan the next release") as job:
             job.edit("main.pkl", FAILING_GRANT, "")
             job.push("Leave out the invoices")
-            job.formwork(".", "apply", "--yes", *PROD)
+            job.formwork(".", "plan", "--plan-out", saved, *PROD)
+            planned_code = self.prod.digest(job.clone / "build/api.zip")
+        with self.job("Its saved plan applies in a fresh clone, but the release is bad") as job:
+            job.formwork(".", "apply", "--plan", saved, "--yes", *PROD)
+            require(self.prod.code() == planned_code, "the function has other code than was planned")
             require(self.prod.differences(self.good) == set(self.good), "the release has not changed everything")
             require(not self.prod.logs_in(self.prod.url()), "the bad URL logs in")
 
     def roll_back(self) -> None:
         with self.job("Somebody rolls it back") as job:
             words = ("rollback", "--to", self.good_operation, "--yes", *PROD)
-            output = job.formwork(".", *words, codes=(1,), warns=("not rolled back", "source-differs"))
-            # The data source has no object to compare.
-            left = labels(output, r"^warning[^`]*`([\w-]+)[^`]*` is not rolled back") - {"code"}
-            self.require_true_report(output, left, NOT_AT_HAND | STILL_NEEDED)
-            output.shows(f"git checkout {self.good_commit[:7]}")
+            self.require_good_release(job.formwork(".", *words, warns=("source-differs",)))
+        with self.job("An apply of the bad release stops") as job:
+            output = job.formwork(".", "apply", "--yes", *PROD, codes=(3,))
+            output.shows("rollback")
+            self.require_good_release(output)
 
     def revert(self) -> None:
-        with self.job("Revert and apply") as job:
+        with self.job("Revert and apply: nothing changes") as job:
             job.git("revert", "--no-commit", f"{self.good_commit}..HEAD")
             job.push("Revert the release")
-            job.formwork(".", "apply", "--yes", *PROD)
-            different = self.prod.differences(self.good)
-            require(not different, f"the earlier source has not brought back {different}")
-            self.require_login()
+            output = job.formwork(".", "apply", "--yes", *PROD)
+            writes = re.findall(r"✓ (?:create|update|replace|delete) .*", output.stdout + output.stderr)
+            require(not writes, f"the apply has made changes: {writes}")
+            self.require_good_release(output)
+            job.formwork(".", "plan", "--detailed-exitcode", *PROD)
 
     def rotate(self) -> None:
         self.prod.set_read_only("on")
@@ -195,11 +202,10 @@ class Service:
             require(self.prod.differences(self.good) == {"url"}, "the rotation has changed more than the URL")
             job.formwork(".", "plan", "--detailed-exitcode", *PROD)
 
-    def require_true_report(self, output: Output, named: set[str], may_stay: set[str]) -> None:
-        text = output.stdout + output.stderr
+    def require_good_release(self, output: Output) -> None:
         different = self.prod.differences(self.good)
-        require(different == named, f"the report names {named}, but {different} differ:\n{text}")
-        require(named <= may_stay, f"{named - may_stay} could have been undone:\n{text}")
+        require(not different, f"{different} differ from the good release:\n{output.stdout}{output.stderr}")
+        self.require_login()
 
     def require_login(self) -> None:
         require(self.prod.logs_in(self.prod.url()), "the application cannot read its tables with the published URL")
@@ -209,10 +215,6 @@ def account_with_id(url: str, account_id: str) -> Account:
     """Every emulator has the same default account, which would make dev and prod one place."""
     session = Account(url).client("sts").assume_role(RoleArn=f"arn:aws:iam::{account_id}:role/deploy", RoleSessionName="deploy")
     return Account(url, session["Credentials"]["AccessKeyId"])
-
-
-def labels(output: Output, pattern: str) -> set[str]:
-    return set(re.findall(pattern, output.stdout + output.stderr, re.MULTILINE))
 
 
 def journey(team: Team) -> None:
