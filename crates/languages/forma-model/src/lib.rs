@@ -55,6 +55,7 @@ pub use forma::{
 };
 pub use implied::secret;
 pub use inputs::SourceInputs;
+pub use literals::is_sealed_literal;
 pub use lookup::{Lookup, LookupKind};
 pub use merge::MergeError;
 pub use parts::{Awaited, Composition, Part, PartOwner, PartStacks, Waiting, WaitingChart};

@@ -26,6 +26,11 @@ pub(crate) fn redacted(operand: &Secret<Json>) -> Part {
     Part::Secret(text.map_or_else(|| operand.clone(), |text| Secret::new(text.into())))
 }
 
+/// Whether an operand is a literal that is secret only because its formula's result is.
+pub fn is_sealed_literal(operand: &Secret<Json>) -> bool {
+    operand.expose().as_str().is_some_and(|text| text.starts_with(PREFIX))
+}
+
 /// The text of an operand as the source has it.
 pub(crate) fn without_prefix(text: &str) -> &str {
     text.strip_prefix(PREFIX).unwrap_or(text)

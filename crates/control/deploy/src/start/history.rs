@@ -14,6 +14,7 @@ use formwork_core_model::{Action, InstanceKey, Metadata, Row, RowId, Step};
 use formwork_identity::Principal;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
+use formwork_services::records::texts;
 use formwork_store_core::HistoryEntry;
 use std::collections::{BTreeMap, HashMap};
 
@@ -51,6 +52,9 @@ impl Starter {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
             add_entries(row, is_recreated, prepared, &self.services.key, &mut entries);
             entries.extend(patch_entry(row));
+            if let Some(earlier) = row.row.filter(|earlier| loses_texts(earlier, &row.steps)) {
+                entries.extend(texts::history_entry(&self.services, &plan.project, earlier).await?);
+            }
         }
         Ok(entries)
     }
@@ -66,6 +70,12 @@ fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRo
         all.entry(id).or_insert_with(new).steps.push(step);
     }
     all.into_values().collect()
+}
+
+/// Whether its steps may wipe the slot with a row's texts.
+fn loses_texts(row: &Row, steps: &[&Step]) -> bool {
+    let slot = row.declared_metadata().texts_slot();
+    steps.iter().any(|step| step.deletes_object() || step.metadata.texts_slot() != slot)
 }
 
 /// The entry that leads from a row's new patch to its author. The mark cannot name the author, who would then be part of

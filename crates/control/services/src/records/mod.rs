@@ -3,4 +3,5 @@
 pub mod damaged;
 pub mod ids;
 pub mod stack_users;
+pub mod texts;
 pub mod writes;

@@ -92,7 +92,9 @@ impl FormaPlanner {
         let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
         let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
             || resources(&input.desired).any(|resource| {
-                is_generator(&resource.type_name) || resource.metadata.texts_slot().is_some()
+                is_generator(&resource.type_name)
+                    || resource.metadata.texts_slot().is_some()
+                    || texts::has_secret_text(resource)
             });
         if !is_concerned {
             return Ok(());

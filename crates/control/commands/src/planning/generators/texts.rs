@@ -1,7 +1,7 @@
 //! Stores and restores texts: the declarations of strings built from references, such as a connection string, in a
-//! resource that uses a generated value.
+//! resource that has a secret one or uses a generated value.
 //!
-//! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these
+//! A row's properties have only the digest of a secret one, and a rotation or an undo has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
 use super::{key_of_resource, key_of_row, references, referent};
@@ -14,38 +14,27 @@ use formwork_core_model::{
     RefPath, RefTarget, ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored,
     StoredLeaf, Tree, Visibility, digest_of,
 };
+use formwork_deploy::shared::secrets::is_secret;
 use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::from_stored;
 use formwork_forma_model::wire;
 use formwork_planner::is_placeholder;
 use formwork_services::error::ControlError;
+use formwork_services::records::texts::{StoredText, present_texts};
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One string of a resource.
-#[derive(Serialize, Deserialize)]
-struct StoredText {
-    path: Path,
-    /// The plain members of the list element that has it. A reordered set is not sent again, so its index may differ.
-    beside: BTreeMap<String, Json>,
-    /// The declaration, in wire format.
-    declared: Json,
-}
-
-impl StoredText {
-    /// Whether it can be the string at a path of the sent properties.
-    fn fits(&self, path: &Path, sent: &Stored) -> bool {
-        let is_alike = |(own, other): (&Segment, &Segment)| {
-            own == other || matches!((own, other), (Segment::Index(_), Segment::Index(_)))
-        };
-        let there = beside(sent, path);
-        self.path.segments().len() == path.segments().len()
-            && self.path.segments().iter().zip(path.segments()).all(is_alike)
-            && self.beside.iter().all(|(name, value)| there.get(name).is_none_or(|other| other == value))
-    }
+/// Whether a text can be the string at a path of the sent properties.
+fn fits(text: &StoredText, path: &Path, sent: &Stored) -> bool {
+    let is_alike = |(own, other): (&Segment, &Segment)| {
+        own == other || matches!((own, other), (Segment::Index(_), Segment::Index(_)))
+    };
+    let there = beside(sent, path);
+    text.path.segments().len() == path.segments().len()
+        && text.path.segments().iter().zip(path.segments()).all(is_alike)
+        && text.beside.iter().all(|(name, value)| there.get(name).is_none_or(|other| other == value))
 }
 
 /// The scalar members of the innermost list element on a path.
@@ -65,7 +54,6 @@ pub(super) fn record(
     catalog: &TypeCatalog,
     key: &InstanceKey,
 ) -> SecretSlots {
-    // Only a resource that a rotation can reach needs its texts.
     let carriers = SecretCarriers::new(desired, rows, catalog);
     let mut slots = SecretSlots::new();
     for stack in &mut desired.stacks {
@@ -98,7 +86,16 @@ pub(super) fn record(
     slots
 }
 
-/// The resources whose secrets may be generated values, each with the paths that it declares as expressions.
+/// Whether a resource sends its provider a secret string that is built from references.
+pub(super) fn has_secret_text(resource: &ResourceDesired) -> bool {
+    let mut found = false;
+    resource.properties.for_each_leaf(&mut |_, leaf| {
+        found |= matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) && is_secret(leaf);
+    });
+    found && resource.target.is_some()
+}
+
+/// The resources that have a secret string, or whose secrets may be generated values, each with the paths that it declares as expressions.
 struct SecretCarriers(BTreeMap<ResourceKey, Vec<Path>>);
 
 impl SecretCarriers {
@@ -110,7 +107,8 @@ impl SecretCarriers {
         for stack in &desired.stacks {
             for resource in &stack.resources {
                 declared.insert(key_of_resource(&stack.id, resource));
-                open.push((key_of_resource(&stack.id, resource), resource.properties.clone(), false));
+                let has_texts = has_secret_text(resource);
+                open.push((key_of_resource(&stack.id, resource), resource.properties.clone(), has_texts));
             }
         }
         for row in rows.iter().filter(|row| !declared.contains(&key_of_row(row))) {
@@ -250,17 +248,7 @@ async fn texts_of(
     row: &Row,
     addresses: &PlannedAddresses,
 ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
-    // Decrypt the row's slot.
-    let wanted = row.declared_metadata().texts_slot();
-    let slots = services.reader.row_slots(&row.id).await?;
-    let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
-    let opened = found.and_then(|(slot, sealed)| {
-        services.key.open(format!("row:{}:{slot}", row.id).as_bytes(), sealed).ok()
-    });
-    let Some(texts) = opened.and_then(|bytes| serde_json::from_slice::<Vec<StoredText>>(bytes.expose()).ok())
-    else {
-        return Ok(None);
-    };
+    let Some(texts) = present_texts(services, row).await? else { return Ok(None) };
     // The referred resources may have been renamed or moved since the texts were stored.
     let mut referred = Vec::new();
     for id in &row.references {
@@ -342,7 +330,7 @@ fn restored(value: &Expr, at: &Path, texts: &[(StoredText, Expr)], sent: &Stored
             let has_text = texts.iter().any(|(text, _)| path.contains(&text.path));
             return has_text.then(|| restored(&expression(&from_stored(&kept)), path, texts, sent));
         }
-        let mut fitting = texts.iter().filter(|(text, _)| text.fits(path, sent));
+        let mut fitting = texts.iter().filter(|(text, _)| fits(text, path, sent));
         let exact = fitting.clone().find(|(text, _)| text.path == *path);
         // An element without plain members cannot be told from the others.
         let (_, declared) = exact.or_else(|| fitting.find(|(text, _)| !text.beside.is_empty()))?;

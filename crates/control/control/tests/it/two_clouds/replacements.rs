@@ -92,18 +92,11 @@ async fn embedding(visibility: &str) -> Site {
 
 #[tokio::test(start_paused = true)]
 async fn a_reference_in_a_text_follows_a_replacement() {
-    let site = embedding("Clear").await;
-    site.cascade(replacing_one()).await.unwrap();
-    assert_eq!(site.cloud("a").value("two", "value"), "of other");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_reference_in_a_secret_text_follows_only_if_it_is_declared() {
-    let site = embedding("Opaque").await;
-    let refused = site.cascade(replacing_one()).await.unwrap_err();
-    assert_eq!(refused.diagnostics[0].shown_code(), "dependent-not-declared");
-    assert_says(&refused, "`two`");
-    assert_eq!(site.cloud("a").names(), ["one", "two"]);
+    for visibility in ["Clear", "Opaque"] {
+        let site = embedding(visibility).await;
+        site.cascade(replacing_one()).await.unwrap();
+        assert_eq!(site.cloud("a").value("two", "value"), "of other", "{visibility}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -10,7 +10,7 @@ pub mod users;
 use formwork_core_model::{ExprLeaf, Part, Visibility};
 
 /// Whether a declared leaf is a secret, or contains or refers to one.
-pub(crate) fn is_secret(leaf: &ExprLeaf) -> bool {
+pub fn is_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
         ExprLeaf::Ref(reference) => reference.visibility == Visibility::Opaque,

@@ -7,13 +7,12 @@ use super::{AdminError, Ledger, with_inheritance};
 use crate::sql::schema::{KNOWN_FORMAT, migrate_tables};
 use crate::sql::{Param, SqlTables, encode, params};
 use crate::{InstanceRecord, encode_over};
-use formwork_core_model::{InstanceKey, Sealed};
+use formwork_core_model::{InstanceKey, Json, Sealed};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult};
 use serde_json::json;
 
 /// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
-const NEVER_SEALED: [&str; 8] =
-    ["audit", "blobs", "events", "history", "journal", "operations", "plans", "rows"];
+const NEVER_SEALED: [&str; 7] = ["audit", "blobs", "events", "journal", "operations", "plans", "rows"];
 
 /// How a sealed value begins. Its key's id and a dot follow, and then base64url.
 const SEALED: &str = "v1.";
@@ -76,6 +75,12 @@ impl Table {
     ) -> StoreResult<u64> {
         // The record of the instance key is rewritten separately.
         if self.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
+            return Ok(0);
+        }
+        // The other entries of the history hold users' values.
+        if self.name == "history"
+            && !record.first().and_then(Json::as_str).is_some_and(|key| key.starts_with("texts/"))
+        {
             return Ok(0);
         }
         let mut total = 0;
