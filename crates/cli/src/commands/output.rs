@@ -137,7 +137,7 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
 pub(super) fn unavailable(name: &str) -> String {
     format!(
         "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If an \
-         apply has failed, its resource may be missing until you apply again. If it refers to a secret, add `.opaque` to the reference",
+         apply has failed, a new output or its resource may be missing until you apply again. If it refers to a secret, add `.opaque` to the reference",
         clean(name)
     )
 }

@@ -39,7 +39,7 @@ impl Hooks for Finisher {
             let Some(object) = self.reader.object(stack.id.as_str()).await? else { continue };
             if object.type_name == STACK {
                 // A forma's stack that the operation has emptied is deleted, with all records about it.
-                if let Some(deletion) = emptied(&*self.reader, &stack.id, ending).await? {
+                if let Some(deletion) = emptied(&*self.reader, stack, &object, ending).await? {
                     writes.extend([deletion, formwork_deploy::authorise::forgotten_guest(&stack.id)]);
                     writes.extend([
                         KnownDrift::deletion(&stack.id),

@@ -96,12 +96,13 @@ fn leaks(progress: &Progress) -> Option<Failure> {
             objects.join(", ")
         ));
     }
-    if !removals.is_empty() {
+    if let Some(first) = removals.first() {
         sentences.push(format!(
             "The deploy succeeded, but {} removed resource(s) could not be deleted and are still live: {}. \
-             They stay on the formation and are retried on the next deploy or teardown.",
+             They stay on the formation and are retried on the next deploy or teardown. The first error was: {}",
             removals.len(),
-            describe_steps(progress, &removals)
+            describe_steps(progress, &removals),
+            progress.last_failure(TrackKey::forward(*first)).message
         ));
     }
     let code = match (cleanups.is_empty(), removals.is_empty()) {

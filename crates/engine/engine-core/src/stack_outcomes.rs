@@ -23,16 +23,18 @@ pub(crate) fn from_progress(progress: &Progress, barriers: &Barriers) -> BTreeMa
     let Some(order) = plan.order.as_ref().filter(|_| !is_undone && has_known_cause) else {
         return BTreeMap::new();
     };
-    let is_done = |step: &Step| {
-        let ending = progress.facts.steps[step.id.index()].forward.ending();
-        ending.is_some_and(|ending| ending.how.is_success())
-    };
     let unfinished: BTreeSet<&StackId> =
-        plan.steps.iter().filter(|step| !is_done(step)).map(|step| &step.stack).collect();
+        plan.steps.iter().filter(|step| !is_done(progress, step)).map(|step| &step.stack).collect();
     let mut outcomes = BTreeMap::new();
     for (stack, _) in order.written.iter().filter(|(_, barrier)| barriers.is_open(**barrier)) {
         let outcome = if unfinished.contains(stack) { StackOutcome::Written } else { StackOutcome::Finished };
         outcomes.insert(stack.clone(), outcome);
     }
     outcomes
+}
+
+/// Whether a step has succeeded.
+pub(crate) fn is_done(progress: &Progress, step: &Step) -> bool {
+    let ending = progress.facts.steps[step.id.index()].forward.ending();
+    ending.is_some_and(|ending| ending.how.is_success())
 }

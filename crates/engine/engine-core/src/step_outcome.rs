@@ -59,10 +59,10 @@ pub(crate) fn drifted(step: &Step, why: &str) -> Failure {
     Failure::new(ErrorCode::Drifted, format!("`{}` was not touched: {why}. Plan again.", step.label))
 }
 
-/// The internal error for a step whose type is missing from the plan.
+/// The failure of a step whose type is missing from the plan, because it did not exist when the plan was made.
 pub(crate) fn not_pinned(step: &Step) -> Failure {
-    let message = format!("The plan does not describe the type `{}`.", step.type_name);
-    Failure::new(ErrorCode::InternalError, message)
+    let message = format!("The type `{}` is not registered, or its plugin is not installed.", step.type_name);
+    Failure::new(ErrorCode::PluginUnavailable, message)
 }
 
 /// The failure of a canceled operation and of its unfinished steps.

@@ -13,6 +13,7 @@ mod protocol;
 mod replacement;
 mod rollback;
 mod side_by_side;
+mod unregistered;
 mod validation;
 mod wire;
 pub(crate) mod world;

@@ -6,7 +6,7 @@
 use super::ApplyForma;
 use crate::planning::FormaPlanInput;
 use crate::records::address::Address;
-use crate::records::stacks::secret_outputs::follow_outputs;
+use crate::records::stacks::secret_outputs::{follow_outputs, moved_output};
 use crate::records::stacks::{
     FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks, known_stack,
 };
@@ -98,7 +98,11 @@ pub(crate) async fn add_renames(
     for rename in renames {
         let old = &rename.from;
         for stack in stacks.iter_mut().filter(|stack| stack.label == rename.to && stack.record.is_none()) {
-            stack.inherited = Some(StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() });
+            let mut doc = StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() };
+            for (name, stored) in &mut doc.outputs {
+                *stored = moved_output(services, name, stored.take(), [&old.id, &stack.id]);
+            }
+            stack.inherited = Some(doc);
         }
         let rows = services.reader.rows(&old.id).await?;
         let live: BTreeSet<(&TypeName, &Label)> =

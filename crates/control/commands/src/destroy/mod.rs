@@ -2,9 +2,11 @@
 //!
 //! `saved_destroy.rs` keeps a destroy for a plan file or a review.
 
+mod empty_stacks;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
+use crate::planning::common::unusable_types;
 use crate::planning::left_behind::{FormaRun, left_by_destroy};
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
@@ -362,12 +364,19 @@ impl FrontEndChecks for DestroyChecks<'_> {
         check_plan_deletes(self.services, context, self.what.forma()).await
     }
 
-    /// Refuses to delete an object that an undo has kept.
+    /// Refuses to delete an object that an undo has kept, or whose type cannot be used.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
+        if let Some((step, reason)) = unusable_types(self.catalog, context.plan).first() {
+            let message = format!(
+                "Cannot delete `{}`: {reason}. Nothing was destroyed. To keep its object, remove it with `formwork state rm`.",
+                step.label
+            );
+            assessment.refuse(RefusalKind::Blocked, ControlError::validation(message));
+        }
         if let Some(error) =
             unconfirmed_deletes(context.prepared, &self.marked, self.catalog, Confirmation::Query)
         {
@@ -394,6 +403,7 @@ impl Formae {
         crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
         let DestroySet { to_delete, selected, dependents } =
             DestroySet::from_request(request, &stacks, &all)?;
+        let empty = empty_stacks::selected(request, &stacks, &all)?;
         if to_delete.is_empty() {
             check_project_known(&*self.services.reader, principal, project).await?;
         }
@@ -404,9 +414,10 @@ impl Formae {
         let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
+        named.extend(empty.iter().cloned());
         let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
         caller.authorise(target_deletions(&all, going)).await?;
-        let mut warnings = self.check_origin(project, request, &all, &selected, &to_delete).await?;
+        let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {
             warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
         }
@@ -423,20 +434,22 @@ impl Formae {
             reaped_targets(&self.services, project).await?.check_none_of(targets)?;
         }
         // The forma's named policies are deleted too, unless a remaining stack uses them.
-        let RecordChanges { writes: records, settings } = match request.what.whole_forma() {
+        let RecordChanges { writes: records, mut settings } = match request.what.whole_forma() {
             Some(forma) => {
-                // A stack whose first apply has only just begun has no resources yet, and survives too.
                 let is_emptied = |rows: &[Row]| {
                     let mut live = rows.iter().filter(|row| row.is_live()).peekable();
                     live.peek().is_some() && live.all(|row| to_delete.contains(&row.id))
                 };
-                let remains =
-                    |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
+                let remains = |label: &str| {
+                    !empty.contains(label)
+                        && !all.iter().any(|(other, rows)| other == label && is_emptied(rows))
+                };
                 policy_deletions(&self.services, project, forma, remains).await?
             }
             None => RecordChanges::default(),
         };
         cover_policies(&self.services, caller, project, PolicyEdits::deleting(&settings)).await?;
+        settings.extend(empty.iter().map(String::as_str).map(empty_stacks::removal));
         // Plan the deletions, with the forma's credentials where the stored ones do not work.
         let mut known_places = Places::default();
         let credentials = match &request.what {
@@ -472,7 +485,7 @@ impl Formae {
         if let Some(forma) = request.what.forma() {
             prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
         }
-        // The deleted policies are part of the plan, and so of its hash.
+        // The deleted policies and empty stacks are part of the plan, and so of its hash.
         if !settings.is_empty() {
             crate::records::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
             prepared.hash = prepared.plan.hash();
@@ -577,10 +590,11 @@ impl Formae {
         project: &ProjectId,
         request: &DestroyForma,
         all: &[(String, Vec<Row>)],
+        empty: &BTreeSet<String>,
         selected: &BTreeSet<RowId>,
         to_delete: &BTreeSet<RowId>,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let named = request.what.named();
+        let named = &request.what.named() | empty;
         let mut stacks = Vec::new();
         let mut reached = Vec::new();
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {

@@ -223,7 +223,9 @@ impl State {
         let doc = records.stack.doc().cloned().unwrap_or_default();
         snapshot.sent_code = self.pipeline.sent_code.of_rows(project, &records.rows).await?;
         snapshot.has_lookups = doc.lookups.iter().any(|lookup| !lookup.is_of_capabilities());
-        for (name, stored) in doc.outputs {
+        for (name, stored) in
+            doc.outputs.into_iter().filter(|(name, _)| !doc.unconfirmed_outputs.contains(name))
+        {
             let is_secret = is_sealed(&stored);
             let written = if is_secret {
                 open_output(&self.services, &records.stack.id, &name, &stored).map(Secret::into_exposed)

@@ -1,6 +1,9 @@
 //! The work that is the same in the phases of formae, templates and destroys.
 
-use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
+use formwork_core_model::{
+    Action, Catalog as _, Desired, Diagnostics, InstanceKey, Observation, OperationKind, Plan, Row, RowId,
+    Step,
+};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
@@ -57,4 +60,14 @@ pub(crate) async fn admit_declarations(
 pub(crate) fn plan_deletion(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics> {
     let _stage = Stage::for_desired("plan", request.desired);
     plan(&PlanRequest { kind: OperationKind::Delete, ..*request })
+}
+
+/// The deletes in a plan that are certain to fail because their types cannot be used, each with the reason.
+pub(crate) fn unusable_types<'p>(catalog: &TypeCatalog, plan: &'p Plan) -> Vec<(&'p Step, String)> {
+    let deletes = plan.steps.iter().filter(|step| matches!(step.action, Action::Delete { .. }));
+    let reason = |name| match catalog.get(name) {
+        Some(rules) => Some(format!("its type `{name}` cannot be used now: {}", rules.unavailable()?)),
+        None => Some(format!("its type `{name}` is not registered, or its plugin is not installed")),
+    };
+    deletes.filter_map(|step| Some((step, reason(&step.type_name)?))).collect()
 }

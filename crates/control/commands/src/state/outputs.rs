@@ -100,6 +100,9 @@ impl State {
                 let message = format!("The output '{name}' has no value: {why}. Apply its stack again.");
                 ControlError::new(ErrorCode::SecretUnavailable, message)
             };
+            if doc.unconfirmed_outputs.contains(name) {
+                return Err(unavailable("the apply that declared it has not succeeded"));
+            }
             let declared = if is_sealed(stored) {
                 open_output(&self.services, &named.id, name, stored)
             } else {
@@ -185,6 +188,10 @@ impl State {
                     source_file: record.doc.source_file,
                 };
                 for (name, stored) in record.doc.outputs {
+                    if record.doc.unconfirmed_outputs.contains(&name) {
+                        outputs.unavailable.push(name);
+                        continue;
+                    }
                     if is_sealed(&stored) {
                         outputs.secret.push(name);
                         continue;

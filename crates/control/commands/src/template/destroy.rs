@@ -6,7 +6,7 @@ use super::deploy::Deploy;
 use super::owner::{check_deletes, claim};
 use super::view::load_formation;
 use crate::operations::name_failures;
-use crate::planning::common::{plan_deletion, request_from_rows};
+use crate::planning::common::{plan_deletion, request_from_rows, unusable_types};
 use crate::records::formations::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use crate::start::PlannedForma;
 use formwork_core_model::{
@@ -137,13 +137,22 @@ impl Formations {
         self.pipeline.preparer.prepare(output, rows).await
     }
 
-    /// Fails if the platform knows of something that would keep one of the objects from being deleted.
+    /// Fails if the type of an object cannot be used, or the platform knows of something that would keep it from being deleted.
     pub(super) async fn preflight(
         &self,
         principal: &Principal,
         record: &FormationRecord,
         prepared: &PreparedPlan,
     ) -> Result<(), ControlError> {
+        let unusable: Vec<Json> = unusable_types(&self.services.catalog, &prepared.plan)
+            .into_iter()
+            .map(|(step, reason)| {
+                serde_json::json!({ "logical_id": step.label, "resource_type": step.type_name, "error": reason })
+            })
+            .collect();
+        if !unusable.is_empty() {
+            return Err(not_deleted(record, &unusable));
+        }
         let rows = &prepared.rows;
         let deletes = prepared.plan.steps.iter().filter(|step| matches!(step.action, Action::Delete { .. }));
         let deleted: BTreeSet<_> = deletes.filter_map(|step| step.row.existing()).collect();

@@ -11,6 +11,7 @@ mod damaged_records;
 mod effects;
 mod emergencies;
 mod emptied_stacks;
+mod failed_applies;
 mod field_hints;
 mod generators;
 mod growth;

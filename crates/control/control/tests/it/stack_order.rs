@@ -112,7 +112,7 @@ async fn no_consumer_gets_an_output_whose_stack_has_failed() {
     refuse(&world, Operation::Update, "db0");
     assert_eq!(run(&world, estate(&world, "2", "v1")).await, OperationStatus::Failed);
     assert_eq!([value_of(&world, "app0"), value_of(&world, "web0")], ["v1:1", "v1:1"]);
-    assert!(port(&world).await.is_err());
+    assert_eq!(port(&world).await.unwrap(), "1");
 }
 
 #[tokio::test(start_paused = true)]

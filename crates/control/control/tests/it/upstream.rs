@@ -212,7 +212,7 @@ async fn a_review_hides_the_users_that_its_reader_may_not_know() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_output_whose_apply_has_failed_does_not_count_as_unchanged() {
+async fn an_output_whose_apply_has_failed_leaves_nobody_behind() {
     let world = World::with(Cloud::default(), database("5432", "north")).await;
     world.apply(looking_up(&world, None).await).await.unwrap();
     let mut edited = database("6432", "north");
@@ -224,10 +224,5 @@ async fn an_output_whose_apply_has_failed_does_not_count_as_unchanged() {
     );
     let applied = world.control.formae.apply(&world.admin, world.request(edited)).await.unwrap();
     world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
-    assert_eq!(behind(&world).await, [r#"app < db {"port"}"#]);
-    let stacks = world.control.overview.stacks(&world.admin, None).await.unwrap();
-    assert!(stacks[0].behind[0].is_uncertain);
-
-    world.apply(database("5432", "north")).await.unwrap();
     assert_eq!(behind(&world).await, NOBODY);
 }

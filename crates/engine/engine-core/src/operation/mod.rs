@@ -380,6 +380,11 @@ impl Operation {
         stack_outcomes::from_progress(&self.progress, &self.schedule.barriers)
     }
 
+    /// Whether a step of its plan has succeeded. A rollback may have undone it since.
+    pub fn is_done(&self, step: &Step) -> bool {
+        stack_outcomes::is_done(&self.progress, step)
+    }
+
     /// Its id.
     pub fn id(&self) -> &OperationId {
         &self.progress.id

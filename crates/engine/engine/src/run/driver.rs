@@ -407,6 +407,7 @@ impl Driver {
             status,
             failure,
             stacks: self.operation.stack_outcomes(),
+            done: self.plan.steps.iter().map(|step| self.operation.is_done(step)).collect(),
             was_resumed: self.start_mode != StartMode::Start,
             at: self.shared.clock.now(),
         };

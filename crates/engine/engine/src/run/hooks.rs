@@ -5,7 +5,7 @@
 use crate::Reach;
 use async_trait::async_trait;
 use formwork_core_model::{
-    Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
+    Action, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step, Timestamp,
 };
 use formwork_engine_core::StackOutcome;
 use formwork_store_core::{ObjectWrite, StoreError};
@@ -52,6 +52,8 @@ pub struct Ending<'a> {
     pub failure: Option<&'a Failure>,
     /// The stacks whose work stands although it failed.
     pub(crate) stacks: BTreeMap<StackId, StackOutcome>,
+    /// Whether each step has succeeded, by its index.
+    pub(crate) done: Vec<bool>,
     /// Whether it was rebuilt from its journal, as after its process has died.
     pub was_resumed: bool,
     /// The time at which it finishes.
@@ -59,12 +61,14 @@ pub struct Ending<'a> {
 }
 
 impl Ending<'_> {
-    /// Whether the creates and updates of a stack have succeeded, and those of the stacks that it comes after.
-    pub fn has_written(&self, stack: &StackId) -> bool {
-        self.status == OperationStatus::Succeeded || self.stacks.contains_key(stack)
+    /// Whether a step that writes a resource has taken effect, and no rollback has deleted its object again.
+    pub fn has_applied(&self, step: &Step) -> bool {
+        let is_done = step.action == Action::NoOp || self.done.get(step.id.index()) == Some(&true);
+        let has_object = (self.rows)(&step.row).is_none_or(|row| row.current.is_some());
+        self.status == OperationStatus::Succeeded || is_done && has_object
     }
 
-    /// Whether a stack is [written](Self::has_written), and its deletes are done too.
+    /// Whether all steps of a stack have succeeded, and the creates and updates of the stacks that it comes after.
     pub fn has_finished(&self, stack: &StackId) -> bool {
         self.status == OperationStatus::Succeeded || self.stacks.get(stack) == Some(&StackOutcome::Finished)
     }

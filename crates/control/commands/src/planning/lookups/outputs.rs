@@ -116,7 +116,7 @@ pub(super) async fn stack_outputs(
     let mut cross_stack_references = Vec::new();
     for (name, stored) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && !is_sealed(stored)) {
         let unavailable = || {
-            let why = format!("`{name}` refers to something that does not exist yet or is changing");
+            let why = format!("`{name}` refers to something that does not exist or is changing");
             let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
             failed(&wanted.asked, &why, &hint)
         };

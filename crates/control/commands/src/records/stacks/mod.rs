@@ -22,9 +22,11 @@ use super::former_addresses::InterruptedRenames;
 use super::selection::{Owner, covers_stack};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
+use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Desired, Digest, Generation, Json, Mode, Ownership, Plan, ProjectId, Row, RowId, RowRef, StackId,
-    TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack, target_stack,
+    Action, Desired, Digest, Generation, Json, Mode, OperationKind, Ownership, Plan, PlannedStack, ProjectId,
+    Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack,
+    target_stack,
 };
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
@@ -107,7 +109,10 @@ pub struct StackDoc {
     pub(crate) unconfirmed_safeguards: Option<unconfirmed_safeguards::UnconfirmedSafeguards>,
     #[serde(default, skip_serializing_if = "outputs::OutputDeclarations::is_empty")]
     pub outputs: outputs::OutputDeclarations,
-    /// The names of the outputs that were added or changed by an apply which has not succeeded.
+    /// The outputs that the running operation declares, if it changes or removes any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pending_outputs: Option<outputs::OutputDeclarations>,
+    /// The names of the outputs that have no value yet, because the apply which added them has not succeeded.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unconfirmed_outputs: BTreeSet<String>,
     /// The lookups of the last reconcile that changed it.
@@ -174,6 +179,7 @@ impl StackDoc {
             source_file: before.source_file,
             source_inputs: before.source_inputs,
             resources_file: before.resources_file,
+            pending_outputs: before.pending_outputs,
             unconfirmed_outputs: before.unconfirmed_outputs,
             unconfirmed_safeguards: before.unconfirmed_safeguards,
             renamed_from: before.renamed_from,
@@ -419,14 +425,13 @@ pub(super) fn record_writes(
         let before = stack.doc().or(inherited.as_ref()).cloned();
         let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
         after.safeguards = added_flags.or(after.safeguards);
-        let declared_outputs = outputs::declared(forma, label);
-        after.outputs.extend(declared_outputs.clone());
+        after.outputs.extend(outputs::declared(forma, label));
         after.outputs.extend(sealed_outputs(services, forma, label, id, before.as_ref()));
         let mut before = before.unwrap_or_default();
         outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
         // The record is written when the operation begins, so new outputs and safeguards are marked until it
         // succeeds.
-        unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
+        unconfirmed_outputs::mark(forma, &mut before, &mut after);
         unconfirmed_safeguards::mark(forma, mode, plan, id, &mut before, &mut after);
         let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
         // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
@@ -476,6 +481,7 @@ pub(super) fn record_writes(
             continue;
         }
         settings.extend(changes);
+        unconfirmed_outputs::hold_back(&before, &mut after);
         writes.push(stack.write(&plan.project, &after));
     }
     Ok(RecordChanges { writes, settings })
@@ -559,16 +565,20 @@ pub fn listable(
     Ok(visible)
 }
 
-/// The write that deletes a stack's record, if the ending operation leaves the stack empty.
+/// The write that deletes a stack's record, if the ending operation leaves the stack empty and was meant to.
 pub async fn emptied(
     reader: &dyn Reader,
-    stack: &StackId,
+    planned: &PlannedStack,
+    record: &StoredObject,
     ending: &Ending<'_>,
 ) -> Result<Option<ObjectWrite>, StoreError> {
+    let stack = &planned.id;
     // A row may have moved out, or not have moved in.
     let remains = |row: &Row| row.is_live() && row.stack == *stack;
-    let planned = ending.plan.steps.iter().filter(|step| step.stack == *stack);
-    if planned.filter_map(|step| (ending.rows)(&step.row)).any(remains) {
+    let steps = ending.plan.steps.iter().filter(|step| step.stack == *stack);
+    if steps.filter_map(|step| (ending.rows)(&step.row)).any(remains)
+        || is_still_declared(planned, record, ending)
+    {
         return Ok(None);
     }
     for row in reader.rows(stack).await? {
@@ -578,6 +588,27 @@ pub async fn emptied(
         }
     }
     Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
+}
+
+/// Whether a stack is still wanted, even if the ending operation leaves it without resources.
+fn is_still_declared(stack: &PlannedStack, record: &StoredObject, ending: &Ending<'_>) -> bool {
+    let plan = ending.plan;
+    let own: Vec<&Step> = plan.steps.iter().filter(|step| step.stack == stack.id).collect();
+    // A rename is repeated only if its new stack does not exist.
+    let has_not_arrived = |step: &&Step| (ending.rows)(&step.row).is_some_and(|row| row.stack != stack.id);
+    if plan.kind == OperationKind::Delete || own.iter().any(has_not_arrived) {
+        return false;
+    }
+    let moves_out =
+        |step: &Step| step.move_source().is_some_and(|source| source.stack == Some(&*stack.key.name));
+    let creates =
+        |step: &&Step| matches!(step.action, Action::Create | Action::Replace | Action::Adopt { .. });
+    let changes_only_settings = own.is_empty() && stack.metadata.is_some();
+    // A restore has cleared the settings of a stack that its apply created. Any other was there before.
+    let is_restored = matches!(plan.restore, Some(RestoreRole::Restore { .. }))
+        && StackDoc::from_document(&record.id, &record.doc)
+            .is_ok_and(|doc| !doc.policies.is_empty() || !doc.outputs.is_empty());
+    own.iter().any(creates) || (changes_only_settings || is_restored) && !plan.steps.iter().any(moves_out)
 }
 
 /// The write that confirms the outputs, flags and renames of a stack, given as its record, as far as the ending operation does.

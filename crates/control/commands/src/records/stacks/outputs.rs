@@ -35,7 +35,7 @@ pub struct StackOutputs {
     pub stack: String,
     /// The values, by name.
     pub values: IndexMap<String, Json>,
-    /// The outputs that have no value, because they refer to something missing or hidden from the caller.
+    /// The outputs that have no value: they are unconfirmed, or refer to something missing or hidden from the caller.
     pub unavailable: Vec<String>,
     /// The names of the secret outputs.
     pub secret: Vec<String>,
@@ -204,7 +204,7 @@ pub(crate) fn follow(
 }
 
 /// Applies `change` to each reference in a value.
-fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
+pub(super) fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
     let Ok(changed) = value.try_map(&mut |_, leaf| {
         let mut leaf = leaf.clone();
         match &mut leaf {

@@ -19,7 +19,7 @@ const USED_BY: &str = "; used by ";
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `label`, `description`, `project`, `policy`, `safeguard`, `output` or `place`.
+    /// `label`, `description`, `project`, `policy`, `safeguard`, `output`, `place` or `stack`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,

@@ -278,14 +278,16 @@ impl UserFinder<'_> {
         self.steps.get(row).map_or(&[], Vec::as_slice)
     }
 
-    /// The record that the plan gives to a stack, if it writes one.
+    /// The record that the plan gives to a stack if it succeeds; `None` if it writes none.
     fn written_record(&self, stack: &StackId) -> Option<StackDoc> {
         self.records.iter().find_map(|write| match write {
             ObjectWrite::Insert(NewObject { id, doc, .. })
             | ObjectWrite::Update(ObjectChange { id, doc, .. })
                 if id == stack.as_str() =>
             {
-                StackDoc::from_document(id, doc).ok()
+                let mut doc = StackDoc::from_document(id, doc).ok()?;
+                doc.outputs = doc.pending_outputs.take().unwrap_or(doc.outputs);
+                Some(doc)
             }
             _ => None,
         })
