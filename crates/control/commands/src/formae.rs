@@ -9,7 +9,7 @@
 
 use crate::planning::FormaPlanner;
 use crate::planning::generators::RotationFinder;
-use crate::planning::lookups::SavedLookups;
+use crate::planning::lookups::DataLookups;
 use crate::start::AppliedForma;
 use async_trait::async_trait;
 use formwork_access::Authoriser;
@@ -43,7 +43,7 @@ pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) rotations: RotationFinder,
-    pub(crate) saved_lookups: SavedLookups,
+    pub(crate) lookups: DataLookups,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) restorer: Arc<dyn RestoreOnFailure>,
     pub(crate) pipeline: Arc<Pipeline>,
@@ -61,7 +61,7 @@ impl Formae {
             services: services.clone(),
             authoriser: authoriser.clone(),
             rotations: RotationFinder::new(services, planner),
-            saved_lookups: SavedLookups::new(services, planner, pipeline),
+            lookups: DataLookups::new(services, planner, pipeline),
             restorer,
             planner: planner.clone(),
             pipeline: pipeline.clone(),

@@ -10,7 +10,7 @@ use crate::apply::unchanged_stacks::{Narrowed, narrow};
 use crate::destroy::DestroyForma;
 use crate::destroy::saved_destroy::{SavedDestroy, declared_roots};
 use crate::formae::Formae;
-use crate::planning::lookups::SavedRead;
+use crate::planning::lookups::assumed_outputs;
 use crate::planning::shared_targets::shared_targets;
 use crate::records::effects::sign_policies;
 use crate::records::stacks::origin::{Origin, Owners};
@@ -22,15 +22,13 @@ use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
     SecretSlots, SlotId, StackId, Timestamp, canonical_bytes, read_stored, sha256_hex,
 };
+use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::guards::modules::ModuleDecisions;
 use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
-use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::{Effects, Purpose};
-use formwork_deploy::describe::changed_parts;
 use formwork_deploy::describe::changes::{StoredSettings, past_changes};
-use formwork_deploy::shared::history::confirmations::latest_confirmations;
 use formwork_deploy::shared::request::Intent;
-use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::Composition;
 use formwork_identity::Principal;
@@ -100,13 +98,10 @@ struct SealedPart {
     /// The effects of its request, which are authorised again for whoever applies it.
     #[serde(default)]
     effects: Effects,
-    /// The reads of data sources that it repeats.
-    #[serde(default)]
-    reads: Vec<SavedRead>,
     /// The answers that its lookups of its own stacks had before the plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     earlier_outputs: Vec<formwork_forma_model::Lookup>,
-    /// The request of a destroy, which needs no other inputs but `after_operation` and `confirmations`.
+    /// The request of a destroy, which needs no other inputs but its assumptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
     /// The plan to run, if the readable one conceals live values that contain a secret.
@@ -149,8 +144,8 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(principal, request.project_id.as_ref())?;
-            let after_operation = SavedAt::latest_operation(&*self.services.reader, &project).await?;
-            let mut earlier_outputs = self.saved_lookups.own_outputs(&project, &request.forma).await?;
+            let after_operation = self.pipeline.assessor.latest_operation(&project).await?;
+            let mut earlier_outputs = self.lookups.own_outputs(&project, &request.forma).await?;
             let Narrowed { request, unchanged } = narrow(self, principal, &project, request, intent).await?;
             let request = &*request;
             earlier_outputs.retain(|earlier| request.forma.lookups.iter().any(|own| own.asks_as(earlier)));
@@ -168,7 +163,7 @@ impl Formae {
                 preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.services.key);
             let snapshot =
                 plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
-            let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
+            let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
             let planned = PlannedForma {
                 lookups: request.forma.lookups.clone(),
                 composition: request.forma.composition(),
@@ -193,22 +188,15 @@ impl Formae {
                 plan_hash: planned.hash,
                 plan: concealed.unwrap_or_else(|| Plan::clone(&planned.plan)),
             };
+            let PlannedForma { plan, changes, .. } = &planned;
+            inputs.assumed.reads =
+                self.lookups.reads_to_repeat(caller, &request.forma, &request.options, plan, changes).await?;
             let own = SealedPart {
                 stacks: loaded_stacks,
                 owners: Owners::from_origin(&request.origin(), NamedStack::docs(&stacks)),
                 origin: Some(request.origin()),
                 rule_checks: planned.rule_checks,
                 effects: caller.effects(),
-                reads: self
-                    .saved_lookups
-                    .reads_to_repeat(
-                        caller,
-                        &request.forma,
-                        &request.options,
-                        &planned.plan,
-                        &planned.changes,
-                    )
-                    .await?,
                 earlier_outputs,
                 destroy: None,
                 sealed_plan,
@@ -230,7 +218,7 @@ impl Formae {
         Box::pin(async move {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), DESTROY).await?;
-            let after_operation = Some(SavedAt::latest_operation(&*self.services.reader, &project).await?);
+            let after_operation = self.pipeline.assessor.latest_operation(&project).await?;
             let planned = self.destroy_once(principal, &request, Intent::Save).await?.planned;
             if planned.is_rejected {
                 return Ok((planned, None));
@@ -249,10 +237,13 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::from_request(request, self.pipeline.versions.saved()));
-            let changed = changed_parts(&self.services, &planned.plan, &planned.changes);
-            let confirmations = latest_confirmations(&self.services, &planned.plan.project, &changed).await?;
+            let assumed = self
+                .pipeline
+                .assessor
+                .assumed_history(&planned.plan, &planned.changes, after_operation)
+                .await?;
             let saved = Saved {
-                inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
+                inputs: SavedInputs { assumed, ..SavedInputs::default() },
                 own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
             };
             Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &saved)?)))
@@ -328,7 +319,7 @@ impl Formae {
             self.pipeline.assessor.restore_versions(&public.plan, &inputs).await?;
             sign_policies(&self.services, caller, &project, &mut inputs.records).await?;
             check_project_exists(&self.services, &project).await?;
-            // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
+            // Another project or environment may have come to own its stacks, or to use its targets.
             if let Some(owners) = &rest.owners {
                 owners.check_unchanged(&NamedStack::docs(
                     &stacks_labelled(&self.services, &project, &labels).await?,
@@ -341,19 +332,12 @@ impl Formae {
             for stack in &rest.stacks {
                 rows.extend(progress::during(Phase::LoadingState, self.services.reader.rows(stack)).await?);
             }
-            inputs.check_rows_unchanged(&public.plan, &rows)?;
-            self.saved_lookups
-                .check_lookups_unchanged(&public.plan, &public.lookups, &rest.earlier_outputs)
-                .await?;
-            self.saved_lookups
-                .check_answers_unchanged(caller, &project, &rest.reads, request.simulate)
-                .await?;
             let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.
             self.restorer.arm(caller, &mut prepared, &options, intent).await?;
             let request = AssessRequest { caller, options: &options, intent };
-            let assessed = assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+            let assessed = assessor.assess(prepared, request, &self.lookups).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.clone().attend_started(&applied);
             applied.planned.lookups = public.lookups;
@@ -431,7 +415,7 @@ impl Formae {
             secrets.insert(slot.clone(), Secret::new(secret));
         }
         let saved = read_stored(&String::from_utf8_lossy(rest.expose())).map_err(|_| of_another_version())?;
-        let Saved { inputs, own: mut rest } =
+        let Saved { mut inputs, own: mut rest } =
             Saved::<SealedPart>::decode(&saved).map_err(|_| of_another_version())?;
         let mut public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
         let concealed = rest.sealed_plan.take().map(|plan| std::mem::replace(&mut public.plan, plan));
@@ -442,6 +426,7 @@ impl Formae {
         if public.plan.hash() != public.plan_hash {
             return Err(edited());
         }
+        inputs.assumed.outputs = assumed_outputs(&public.plan, &public.lookups, &rest.earlier_outputs);
         Ok(PlanFile { public, secrets, inputs, rest, concealed })
     }
 }

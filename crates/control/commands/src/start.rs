@@ -3,6 +3,7 @@
 use crate::records::stacks::settings::SettingChange;
 use formwork_core_model::{Diagnostic, Failure, OperationId, OperationKind, Plan, PlanHash};
 use formwork_deploy::assess::assessment::AffectedStacks;
+use formwork_deploy::assess::comparison::ResourceChanges;
 use formwork_deploy::assess::{AssessedPlan, ShownPlan};
 use formwork_deploy::authorise::DeniedAction;
 use formwork_deploy::describe::changes::PlanChange;
@@ -81,8 +82,8 @@ pub struct PlannedForma {
     pub is_rejected: bool,
     /// The stacks that it affects. Empty for a plan that is not assessed.
     pub stacks: AffectedStacks,
-    /// For a review: the state of the objects that it depends on.
-    pub object_fingerprints: formwork_deploy::assess::guards::reviewed_objects::ObjectFingerprints,
+    /// For a review: the changes that its approval covers.
+    pub reviewed: ResourceChanges,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
     /// The files of a merged forma, and those that it leaves out.
@@ -109,7 +110,7 @@ impl From<ShownPlan> for PlannedForma {
             refusals,
             is_rejected,
             stacks,
-            object_fingerprints,
+            reviewed,
             refresh,
             rule_checks,
             users,
@@ -121,7 +122,7 @@ impl From<ShownPlan> for PlannedForma {
             refusals,
             is_rejected,
             stacks,
-            object_fingerprints,
+            reviewed,
             users,
             refresh,
             rule_checks,
@@ -144,8 +145,7 @@ impl PlannedForma {
             refusals: Vec::new(),
             is_rejected: false,
             stacks: AffectedStacks::default(),
-            object_fingerprints:
-                formwork_deploy::assess::guards::reviewed_objects::ObjectFingerprints::default(),
+            reviewed: ResourceChanges::default(),
             lookups: Vec::new(),
             users: Vec::new(),
             composition: formwork_forma_model::Composition::default(),

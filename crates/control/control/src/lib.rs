@@ -97,7 +97,7 @@ pub use formwork_deploy::shared::history::{Provenance, StartedIn};
 pub use formwork_deploy::shared::request::Refresh;
 pub use formwork_deploy::shared::request::decisions::Decisions;
 pub use formwork_deploy::shared::request::emergency::EmergencyReason;
-pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource, SavedAt};
+pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
 pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};

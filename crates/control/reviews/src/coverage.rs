@@ -114,13 +114,13 @@ impl Reviews {
         let settings =
             planned.settings.iter().map(|change| json!(SettingChange { place: None, ..change.clone() }));
         Some(Coverage {
-            resources: planned.object_fingerprints.changes.clone(),
+            resources: planned.reviewed.clone(),
             on_failure: stacks.map(|stack| json!([stack.on_failure, plan.restore]).to_string()).collect(),
             template_results: digest(template_results),
             parameters,
             settings: digest(settings.collect()),
             outputs,
-            objects: digest(planned.object_fingerprints.by_name()),
+            objects: digest(planned.reviewed.objects.by_name()),
             force: options.force,
             cascade: options.cascade,
         })

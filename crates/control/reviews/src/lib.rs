@@ -21,7 +21,6 @@ mod requirements;
 mod rivals;
 mod same_source;
 mod stack_users;
-mod staleness;
 mod status_changes;
 pub mod submit;
 mod teams;
@@ -36,6 +35,7 @@ use formwork_commands::records::selection::Owner;
 use formwork_commands::template::Formations;
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, Timestamp};
 use formwork_deploy::approval::{Decision, Participant, Requirements, ReviewRecord, may_name};
+use formwork_deploy::assess::guards::assumptions::LaterChanges;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::confirmations::later_confirmation;
 use formwork_identity::{ClientReport, Principal};
@@ -128,7 +128,7 @@ pub struct Reviews {
     formations: Arc<Formations>,
     pipeline: Arc<Pipeline>,
     store: Arc<dyn Store>,
-    staleness: staleness::Staleness,
+    later_changes: LaterChanges,
 }
 
 impl Reviews {
@@ -149,7 +149,7 @@ impl Reviews {
             formations: formations.clone(),
             pipeline: pipeline.clone(),
             store: store.clone(),
-            staleness: staleness::Staleness::new(services.reader.clone()),
+            later_changes: LaterChanges::default(),
         }
     }
 
@@ -272,9 +272,9 @@ impl Reviews {
             }
         }
         if let Some(cause) = &record.doc.overtaken
-            && let Some(found) = self.staleness.overlap(&record).await?.reason(cause)
+            && let Some(advice) = self.later_changes.conflict(&*self.services.reader, &record).await?
         {
-            reason = Some(found);
+            reason = Some(format!("{cause} {advice}"));
         }
         if reason.is_none() {
             let confirmed = later_confirmation(

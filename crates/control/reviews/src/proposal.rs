@@ -19,6 +19,7 @@ use formwork_commands::template::{PlanFormation, template_settings};
 use formwork_commands::undo::rollback::RollBack;
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, StackId};
 use formwork_deploy::approval::{Requirement, ReviewRecord};
+use formwork_deploy::shared::outdated::{Assumptions, ObjectFingerprints};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
@@ -319,7 +320,16 @@ impl Reviews {
         let project = &record.project;
         let hash = options.equivalent_plan.unwrap_or(record.doc.plan_hash);
         let project_id = Some(project.clone());
-        let mut options = RequestOptions { plan_hash: Some(hash), ..options };
+        let stored = self
+            .services
+            .reader
+            .object(&ReviewRecord::request_id(&record.id))
+            .await?
+            .ok_or_else(unreadable)?;
+        let objects =
+            ObjectFingerprints::deserialize(&stored.doc["object_marks"]).map_err(|_| unreadable())?;
+        let assumed = Assumptions { objects, ..Assumptions::default() }.into();
+        let mut options = RequestOptions { plan_hash: Some(hash), assumed, ..options };
         // These commands take no decisions when they are run directly either.
         if matches!(request, Request::Move { .. } | Request::Forget { .. } | Request::SavedPlan { .. }) {
             options.decisions.clear();

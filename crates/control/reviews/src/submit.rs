@@ -130,7 +130,7 @@ impl Reviews {
                 .settings
                 .iter_mut()
                 .for_each(formwork_commands::records::stacks::settings::SettingChange::hide_users);
-            let marks = serde_json::json!(planned.object_fingerprints);
+            let marks = serde_json::json!(planned.reviewed.objects);
             let steps = std::sync::Arc::clone(&planned.plan);
             let mut plan = render(planned);
             if let Proposal::Destroy(destroy) = &proposal {

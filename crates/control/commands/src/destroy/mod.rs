@@ -460,7 +460,7 @@ impl Formae {
         };
         if let Some(forma) = request.what.forma() {
             let is_saved = matches!(intent, Intent::Save | Intent::Review)
-                || request.options.saved_at.is_some()
+                || request.options.is_saved()
                 || request.options.review_id.is_some();
             let declaring =
                 self.planner.destroy_roots_as_declared(caller, project, forma, &all, &to_delete, is_saved);

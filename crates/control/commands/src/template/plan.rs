@@ -18,7 +18,7 @@ use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_deploy::describe::details::ShownAction;
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_deploy::shared::request::Intent;
-use formwork_deploy::shared::request::options::{RequestOptions, SavedAt};
+use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_formation::Supplied;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -215,7 +215,7 @@ impl Formations {
         }
         check_project_exists(&self.services, &project).await?;
         let after_operation =
-            if is_saved { SavedAt::latest_operation(&*self.services.reader, &project).await? } else { 0 };
+            if is_saved { self.pipeline.assessor.latest_operation(&project).await? } else { 0 };
         let wanted = TemplateRequest {
             template: request.template,
             revision: request.revision,

@@ -180,10 +180,8 @@ impl Formations {
                 .options_of_saved(&inputs, &saved.project, saved.created_at, options)
                 .await?;
             let options = RequestOptions { dry_run: matches!(observe, ObservePolicy::Live), ..options };
-            let of_rows = inputs.check_rows_unchanged(&plan, &rows);
             let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
-            let of_state =
-                Box::pin(self.check_saved_state(principal, &prepared, of_rows, &request, &options)).await?;
+            let of_state = Box::pin(self.check_saved_state(principal, &prepared, &request, &options)).await?;
             let of_rules = self.pipeline.assessor.check_rules(principal, &prepared, &options).await?;
             let mut warnings = of_state.warnings;
             warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
@@ -201,12 +199,11 @@ impl Formations {
         })
     }
 
-    /// The findings about a saved plan that depend on the stored state. `of_rows` says whether its rows are unchanged.
+    /// The findings about a saved plan that depend on the stored state.
     async fn check_saved_state(
         &self,
         principal: &Principal,
         prepared: &PreparedPlan,
-        of_rows: Result<(), ControlError>,
         request: &ApplyInputs,
         options: &RequestOptions,
     ) -> Result<SavedFindings, ControlError> {
@@ -218,7 +215,6 @@ impl Formations {
         let findings = async {
             if let Some(stack) = formation {
                 self.unchanged_formation(principal, stack, request).await?;
-                of_rows?;
             }
             let caller = &self.authorise(principal, &prepared.plan.project, Purpose::Plan, formation).await?;
             let request = AssessRequest { caller, options, intent: Intent::Preview };
@@ -346,7 +342,6 @@ impl Formations {
                 None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
-            inputs.check_rows_unchanged(&plan, &rows)?;
             let caller = &caller.with_formation_permit(permit, stack.as_str());
             let options = self
                 .pipeline

@@ -230,6 +230,20 @@ async fn the_dry_run_of_a_plan_file_finds_what_was_changed_since() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_plan_file_makes_no_change_if_one_of_its_objects_has_changed() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    let update = save(&world, valued(3, NEW)).await;
+    world.put("a1", "by hand");
+    assert_eq!(apply_saved(&world, &update, false).await.unwrap_err().code, ErrorCode::Drifted);
+    assert_eq!(world.provider.names(), ["a0", "a1"]);
+
+    world.put("a1", "declared");
+    world.put("a0", "left alone by the plan");
+    apply_saved(&world, &update, false).await.unwrap();
+    assert_eq!(world.provider.names(), ["a0", "a1", "a2"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_dry_run_of_a_review_fails_as_its_run_would_and_changes_nothing() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     let reviews = &world.control.reviews;

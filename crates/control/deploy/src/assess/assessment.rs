@@ -3,8 +3,8 @@
 //! Unless a refusal stops the request, a preview prints them and a review stores them.
 
 use crate::approval::AppliedReview;
+use crate::assess::comparison::ResourceChanges;
 use crate::assess::emergency::Emergency;
-use crate::assess::guards::reviewed_objects::ObjectFingerprints;
 use crate::authorise::DeniedAction;
 use crate::authorise::host::UncheckedTargets;
 use crate::describe::changes::PlanChange;
@@ -100,8 +100,8 @@ pub struct Assessment {
     pub(crate) drift: Vec<ResourceDrift>,
     /// The actions that the caller of a preview is not permitted to perform.
     pub(crate) unauthorized: Vec<DeniedAction>,
-    /// For a review: the state of the objects that it depends on.
-    pub(crate) object_fingerprints: ObjectFingerprints,
+    /// For a review: the changes that its approval covers.
+    pub(crate) reviewed: ResourceChanges,
     /// How many rules have checked how many changes, if there are rules.
     pub(crate) rule_checks: Option<crate::assess::rules::RuleChecks>,
     /// The stacks outside the plan that use a value which it changes.

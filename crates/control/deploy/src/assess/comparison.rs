@@ -8,6 +8,7 @@
 use crate::approval::{Generations, NewResources, RootObjects};
 use crate::assess::GuardContext;
 use crate::assess::code_edits::CodeEdits;
+use crate::shared::outdated::ObjectFingerprints;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
@@ -39,6 +40,9 @@ pub struct ResourceChanges {
     /// The objects that they change in roots. The review's record stores these too.
     #[serde(skip)]
     pub root_objects: RootObjects,
+    /// The objects that they depend on. The review's request stores these.
+    #[serde(skip)]
+    pub objects: ObjectFingerprints,
     /// The questions that planning them again needs, and that not everybody may ask.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub questions: AskedQuestions,

@@ -89,6 +89,11 @@ pub trait FrontEndChecks: Sync {
         Ok(())
     }
 
+    /// Repeats the lookups that a saved plan assumed, and fails if one has another answer.
+    async fn check_lookups(&self, _: &GuardContext<'_>) -> Result<(), ControlError> {
+        Ok(())
+    }
+
     /// Checks the owners of the stacks and targets that the plan changes.
     async fn check_environments(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
         Ok(())
@@ -102,7 +107,7 @@ pub trait FrontEndChecks: Sync {
         )
     }
 
-    /// Finds what keeps the plan from running now. The caller's permissions and the approved hash have been checked.
+    /// Finds what keeps the plan from running now. The caller's permissions have been checked.
     async fn check_blockers(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
         Ok(())
     }
@@ -161,7 +166,7 @@ pub struct ShownPlan {
     /// Whether one of them is about the plan itself.
     pub is_rejected: bool,
     pub stacks: AffectedStacks,
-    pub object_fingerprints: guards::reviewed_objects::ObjectFingerprints,
+    pub reviewed: comparison::ResourceChanges,
     pub refresh: Option<RefreshReport>,
     pub rule_checks: Option<RuleChecks>,
     /// The stacks outside it that use a value which it changes.
@@ -347,7 +352,7 @@ impl ShownPlan {
             refusals,
             is_rejected,
             stacks: std::mem::take(&mut assessment.stacks),
-            object_fingerprints: std::mem::take(&mut assessment.object_fingerprints),
+            reviewed: std::mem::take(&mut assessment.reviewed),
             users: std::mem::take(&mut assessment.users),
             refresh: prepared.refresh.clone(),
             rule_checks: assessment.rule_checks,

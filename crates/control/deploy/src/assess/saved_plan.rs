@@ -4,16 +4,18 @@
 
 use crate::assess::{Assessor, Preview, ShownPlan};
 use crate::describe::changed_parts;
+use crate::describe::changes::PlanChange;
 use crate::locate::displacement::TargetConsent;
 use crate::locate::places::Arrivals;
 use crate::prepare::PreparedPlan;
 use crate::prepare::unread::RefreshReport;
 use crate::shared::history::Notes;
-use crate::shared::history::confirmations::{LatestConfirmations, PartsByStack, latest_confirmations};
-use crate::shared::request::options::{RequestOptions, SavedAt};
+use crate::shared::history::confirmations::{PartsByStack, latest_confirmations};
+use crate::shared::outdated::Assumptions;
+use crate::shared::request::options::RequestOptions;
 use formwork_core_model::{
-    ErrorCode, Json, Observation, Plan, PlanAttachments, PlanHash, ProjectId, Row, RowId, RowRef, RowState,
-    SecretSlots, StackId, Timestamp, is_target_stack,
+    Json, Observation, Plan, PlanAttachments, PlanHash, ProjectId, Row, RowId, RowRef, SecretSlots, StackId,
+    Timestamp, is_target_stack,
 };
 use formwork_engine::versions::SavedVersions;
 use formwork_planner::{PartialText, ProviderValue};
@@ -49,12 +51,8 @@ impl<T: DeserializeOwned> Saved<T> {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SavedInputs {
-    /// The number of the project's latest operation when planning began.
-    pub after_operation: Option<u64>,
-    /// The latest confirmations of the stacks that it changes.
-    pub confirmations: LatestConfirmations,
-    /// The rows that it uses and does not change, with their revisions at planning time.
-    pub used: BTreeMap<RowId, u64>,
+    #[serde(flatten)]
+    pub assumed: Assumptions,
     /// The places that it was made for, where they were not the recorded ones.
     pub places: Arrivals,
     /// The versions of all providers at planning time, since a call of a module pins none.
@@ -75,6 +73,35 @@ pub struct SavedInputs {
 }
 
 impl Assessor {
+    /// The number of a project's latest operation, or 0. Take it before planning, so that no operation falls between.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn latest_operation(&self, project: &ProjectId) -> Result<u64, ControlError> {
+        Ok(self
+            .services
+            .reader
+            .latest_operations(project, None, 1)
+            .await?
+            .first()
+            .map_or(0, |(number, _)| *number))
+    }
+
+    /// The assumption that no operation or confirmation has followed a plan.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn assumed_history(
+        &self,
+        plan: &Plan,
+        changes: &[PlanChange],
+        after_operation: u64,
+    ) -> Result<Assumptions, ControlError> {
+        let changed = changed_parts(&self.services, plan, changes);
+        let confirmations = latest_confirmations(&self.services, &plan.project, &changed).await?;
+        Ok(Assumptions { after_operation: Some(after_operation), confirmations, ..Assumptions::default() })
+    }
+
     /// Splits a preview into the plan to show, and the inputs and the secrets to save.
     ///
     /// # Errors
@@ -130,14 +157,10 @@ impl Assessor {
             reports: _,
         } = prepared;
         let inputs = SavedInputs {
-            after_operation: Some(after_operation),
-            confirmations: latest_confirmations(
-                &self.services,
-                &plan.project,
-                &changed_parts(&self.services, &plan, &shown.changes),
-            )
-            .await?,
-            used: used(&plan, &rows),
+            assumed: Assumptions {
+                rows: used(&plan, &rows),
+                ..self.assumed_history(&plan, &shown.changes, after_operation).await?
+            },
             places: places.arrivals(),
             provider_versions: self.services.catalog.provider_versions(),
             versions: self.versions.saved(),
@@ -180,15 +203,12 @@ impl Assessor {
         created_at: Timestamp,
         of_request: &RequestOptions,
     ) -> Result<RequestOptions, ControlError> {
-        let after_operation = match inputs.after_operation {
-            Some(number) => number,
-            None => self.last_operation_by(project, created_at).await?,
-        };
-        Ok(RequestOptions {
-            saved_at: Some(SavedAt { after_operation }),
-            saved_confirmations: inputs.confirmations.clone(),
-            ..of_request.for_saved_plan()
-        })
+        let mut assumed =
+            Assumptions { objects: of_request.assumed.objects.clone(), ..inputs.assumed.clone() };
+        if assumed.after_operation.is_none() {
+            assumed.after_operation = Some(self.last_operation_by(project, created_at).await?);
+        }
+        Ok(RequestOptions { assumed: Arc::new(assumed), ..of_request.for_saved_plan() })
     }
 
     /// The number of the last operation that had started at a time, for a plan up to 0.2.0, which has only that time. If
@@ -203,30 +223,6 @@ impl Assessor {
 }
 
 impl SavedInputs {
-    /// Rejects a plan if a row that it changes or uses has changed since planning.
-    pub fn check_rows_unchanged(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
-        let states = |stack: &StackId| {
-            let of_stack = rows.iter().filter(|row| row.stack == *stack);
-            let state =
-                |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
-            Ok::<_, ControlError>(of_stack.map(state).collect())
-        };
-        if let Some(step) = plan.first_moved(states)? {
-            return Err(ControlError::moved(step, plan));
-        }
-        let rows: BTreeMap<&RowId, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
-        for (id, revision) in &self.used {
-            let row = rows.get(id);
-            if row.is_none_or(|row| row.revision != *revision) {
-                let label = row.map_or(id.as_str(), |row| row.label.as_str());
-                let message =
-                    format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
-                return Err(ControlError::new(ErrorCode::PlanOutdated, message));
-            }
-        }
-        Ok(())
-    }
-
     /// The plan as it was prepared, with the present rows.
     pub fn into_prepared(
         self,

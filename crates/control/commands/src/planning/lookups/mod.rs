@@ -9,29 +9,26 @@
 //! | `planned.rs` | the outputs that a plan gives its stacks, for the lookups between the parts of a merged forma |
 //! | `capabilities.rs` | the lookup that sources make of their targets, and the safeguard for its failure |
 //! | `revealed.rs` | the right of a source to read an object's secrets |
-//! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
-//! | `saved_reads.rs`, `answers.rs` | do the same for data sources |
+//! | `assumed.rs`, `answers.rs` | repeat the lookups of a saved plan, and compare the answers |
 //! | `values.rs` | the form in which values leave the server |
 //! | `checks.rs` | the checks of the lookups of a plan |
 
 mod answers;
+mod assumed;
 mod capabilities;
 pub(crate) mod checks;
 mod data;
-mod outdated;
 pub mod outputs;
 mod planned;
 mod revealed;
-mod saved_reads;
 mod values;
 
+pub(crate) use assumed::assumed_outputs;
 pub(crate) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight};
 pub use data::DataLookups;
-pub(crate) use outdated::SavedLookups;
 pub use outputs::WantedOutputs;
 pub use planned::PlannedOutputs;
 pub(crate) use planned::{OutputForecast, watched_references};
-pub(crate) use saved_reads::SavedRead;
 
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, ProjectId, Secret};
 use formwork_forma_model::{Lookup, LookupKind};

@@ -122,8 +122,7 @@ async fn look<'a>(
         return Ok(BTreeMap::new());
     }
     assessor.host.check_host_for_questions(caller, &plan.project, &questions, &prepared.rows).await?;
-    let is_just_shown =
-        options.plan_hash.is_some() && options.saved_at.is_none() && options.review_id.is_none();
+    let is_just_shown = options.plan_hash.is_some() && !options.is_saved() && options.review_id.is_none();
     let request = AskRequest {
         project: &plan.project,
         actor: &caller.actor,

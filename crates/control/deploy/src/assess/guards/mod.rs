@@ -11,10 +11,9 @@
 
 mod adoptions;
 mod approval;
-mod approved_hash;
+pub mod assumptions;
 mod blockers;
 pub mod cascades;
-mod changed_objects;
 mod contents;
 mod deleted_history;
 mod displaced;
@@ -35,7 +34,6 @@ pub mod modules;
 mod name_conflicts;
 mod new_roots;
 mod one_owner;
-mod outdated;
 mod owed_restore;
 mod own_checks;
 mod partly_applied;
@@ -45,7 +43,6 @@ mod provider_versions;
 mod refresh;
 mod replaced_history;
 pub mod restore_losses;
-pub mod reviewed_objects;
 mod rotation_losses;
 pub(crate) mod rules;
 mod saved_roots;
@@ -88,9 +85,12 @@ macro_rules! guard {
         guard!($module, Repeat::Never)
     };
     ($module:ident, $repeat:expr) => {
+        guard!($module, $repeat, check)
+    };
+    ($module:ident, $repeat:expr, $check:ident) => {
         Guard {
             name: stringify!($module),
-            check: |context, assessment| Box::pin($module::check(context, assessment)),
+            check: |context, assessment| Box::pin($module::$check(context, assessment)),
             repeat: $repeat,
         }
     };
@@ -98,6 +98,8 @@ macro_rules! guard {
 
 /// All guards. The order decides which error users see first.
 static GUARDS: &[Guard] = &[
+    // The others would judge a saved plan by rows that it was not made from.
+    guard!(assumptions, Repeat::Always, check_sources),
     // No plugin is called for a caller who lacks a permission on a stack or a target.
     guard!(effects),
     guard!(provider_versions),
@@ -129,7 +131,6 @@ static GUARDS: &[Guard] = &[
     guard!(drift),
     // A denied permission is reported before temporary obstacles, such as a lock.
     guard!(step_permissions),
-    guard!(approved_hash),
     guard!(plugin_reviews),
     guard!(locks, Repeat::Always),
     guard!(owed_restore),
@@ -141,13 +142,10 @@ static GUARDS: &[Guard] = &[
     guard!(unused_targets),
     guard!(stack_users),
     guard!(rules),
-    // As late as it can be, so that little time is left for another operation to come between.
-    guard!(outdated, Repeat::Always),
     guard!(generators),
-    // The next two read a root with the code that it lets through.
     guard!(saved_roots),
-    guard!(changed_objects, Repeat::Always),
-    guard!(reviewed_objects),
+    // It reads a root with the code that `saved_roots` lets through. It is late, so that little can come between it and the start.
+    guard!(assumptions, Repeat::Always),
     // The guards above explain a failing step better.
     guard!(existing),
     guard!(dry_run, Repeat::Always),

@@ -19,7 +19,7 @@ pub(super) async fn check(
     // A reviewed destroy is planned again, but runs no root before its operation.
     let is_checked = |step: &&Step| {
         is_module_call(&step.type_name)
-            && (options.saved_at.is_some() || is_review && matches!(step.action, Action::Delete { .. }))
+            && (options.is_saved() || is_review && matches!(step.action, Action::Delete { .. }))
     };
     let requester = Requester::current();
     let mut roots = Vec::new();

@@ -1,7 +1,7 @@
 //! Foresees the failure of the steps at a target whose plugin could not report which account or cluster it leads to.
 //! The engine sends no call to such a target, and finishes the steps at the others.
 
-use super::changed_objects::changed_targets;
+use super::assumptions::changed_targets;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::locate::places::PlaceFinding;

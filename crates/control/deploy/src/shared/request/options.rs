@@ -1,13 +1,12 @@
 //! The options of a request, which reach every stage and guard in one struct.
 
+use crate::shared::outdated::Assumptions;
 use crate::shared::request::decisions::Decisions;
 use crate::shared::request::emergency::EmergencyReason;
 use crate::shared::request::{AskedQuestions, Refresh};
-use formwork_core_model::{PlanHash, ProjectId};
+use formwork_core_model::PlanHash;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
-use formwork_store_core::Reader;
-use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -57,36 +56,20 @@ pub struct RequestOptions {
     /// The reason for skipping the approvals that the plan needs. Giving one grants nothing: the approval guard checks
     /// the caller.
     pub emergency: Option<EmergencyReason>,
-    /// When the plan was made, if the request applies a saved one. The use case that opens the plan sets it.
-    pub saved_at: Option<SavedAt>,
-    /// For a plan file: the number of each stack's latest apply without changes when it was made, by the stack's name.
-    pub saved_confirmations: BTreeMap<String, u64>,
+    /// The assumptions of the saved plan or the review that the request applies. The use case that opens it sets them.
+    pub assumed: Arc<Assumptions>,
     /// Whether the request only asks if a saved plan or a review would run. It gets every check, and starts nothing.
     pub dry_run: bool,
     /// Whether the preview of a forma comes with the snapshot from which it is written in Terraform's format.
     pub wants_reports: bool,
 }
 
-/// The point in a project's history at which a saved plan was made.
-#[derive(Clone, Copy, Debug)]
-pub struct SavedAt {
-    /// The number of the last operation before it, or 0.
-    pub after_operation: u64,
-}
-
-impl SavedAt {
-    /// The number of a project's latest operation, or 0. Take it before planning, so that no operation falls between.
-    pub fn latest_operation<'a>(
-        reader: &'a dyn Reader,
-        project: &'a ProjectId,
-    ) -> BoxFuture<'a, Result<u64, ControlError>> {
-        Box::pin(async move {
-            Ok(reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number))
-        })
-    }
-}
-
 impl RequestOptions {
+    /// Whether the request applies or looks at a saved plan.
+    pub fn is_saved(&self) -> bool {
+        self.assumed.after_operation.is_some()
+    }
+
     /// The options that still count when a saved plan is applied. The others were settled when it was made.
     #[must_use]
     pub fn for_saved_plan(&self) -> Self {

@@ -1,21 +1,32 @@
-//! The reads of data sources that a saved plan repeats before it deletes or replaces anything.
+//! The outputs and the reads of data sources that a saved plan assumed. The guard `assumptions` has them repeated here, since
+//! that needs the planner.
 //!
-//! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
+//! The reads are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
 
 use super::answers::has_changed;
-use super::{LookUp, SavedLookups};
+use super::outputs::{formation_outputs, stack_outputs};
+use super::{DataLookups, LookUp, WantedOutputs};
 use crate::planning::losses::{ValueSources, destroying_steps};
+use crate::records::formations::names::active_outputs;
+use crate::records::stacks::StackDoc;
 use crate::records::stacks::outputs::references;
-use formwork_core_model::{ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step};
+use async_trait::async_trait;
+use formwork_core_model::{
+    Action, ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, sha256_hex,
+};
+use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::PlanChange;
+use formwork_deploy::shared::outdated::AssumedRead;
+use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_forma_model::{Forma, LookupKind, Resource, stack_id, wire};
+use formwork_forma_model::{Forma, Lookup, LookupKind, Resource, stack_id, wire};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use formwork_store_core::{HistoryKey, Record as _};
+use serde::Deserialize;
+use serde_json::json;
 use std::time::Duration;
 
 /// The pause between two reads of an answer that differs from the saved one. A time in seconds changes meanwhile.
@@ -29,35 +40,125 @@ struct Question {
     arguments: Json,
 }
 
-/// A read with its answer. It may hold credentials, so it is stored only encrypted, and has no `Debug`.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct SavedRead {
-    type_name: String,
-    target: Json,
-    arguments: Json,
-    take_over: bool,
-    /// The attributes that count; `None` for all.
-    attributes: Option<BTreeSet<String>>,
-    values: Json,
+/// The lookups of outputs that a saved plan assumes. That of a single forma has none if it only creates objects. `earlier` has
+/// the plan's [own outputs](DataLookups::own_outputs).
+pub(crate) fn assumed_outputs(plan: &Plan, lookups: &[Lookup], earlier: &[Lookup]) -> Vec<Json> {
+    let changes_existing = |step: &Step| {
+        step.action == Action::Forget || step.action.has_effect() && step.action != Action::Create
+    };
+    if plan.order.is_none() && !plan.steps.iter().any(changes_existing) {
+        return Vec::new();
+    }
+    let outputs = lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data);
+    outputs
+        .map(|lookup| json!(earlier.iter().find(|earlier| earlier.asks_as(lookup)).unwrap_or(lookup)))
+        .collect()
 }
 
-impl SavedRead {
-    /// The part of an answer that is compared.
-    fn counted(&self, mut values: Json) -> Json {
-        let Some(members) = values.as_object_mut() else { return values };
-        if let Some(attributes) = &self.attributes {
-            members.retain(|name, _| attributes.contains(name));
+#[async_trait]
+impl FrontEndChecks for DataLookups {
+    /// The caller learns only whether outputs differ, and so needs no permission to read them.
+    async fn check_lookups(&self, context: &GuardContext<'_>) -> Result<(), ControlError> {
+        let project = &context.plan.project;
+        for assumed in &context.options.assumed.outputs {
+            let lookup = Lookup::deserialize(assumed)
+                .map_err(|_| ControlError::new(ErrorCode::InternalError, "A saved lookup cannot be read."))?;
+            if self.comparable(project, &lookup).await? != lookup.values {
+                return Err(self.changed_outputs(project, &lookup).await?);
+            }
         }
-        // A source without arguments names the caller, or the target's place, which has a check of its own. A plan is often
-        // applied under another role than it was made with.
-        if self.arguments.as_object().is_none_or(|arguments| arguments.values().all(Json::is_null)) {
-            members.retain(|_, value| !value.is_string() && !value.is_null());
-        }
-        values
+        self.check_reads(context).await
     }
 }
 
-impl SavedLookups {
+impl DataLookups {
+    /// The present answers to a merged forma's lookups of its own stacks. The forma has the planned
+    /// answers, so only these can show that somebody else has changed an output.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(crate) async fn own_outputs(
+        &self,
+        project: &ProjectId,
+        forma: &Forma,
+    ) -> Result<Vec<Lookup>, ControlError> {
+        let mut answers = Vec::new();
+        for lookup in &forma.lookups {
+            if lookup.kind == LookupKind::Stack && forma.part_of(&lookup.name).is_some() {
+                let values = self.comparable(project, lookup).await?;
+                answers.push(Lookup { values, ..lookup.clone() });
+            }
+        }
+        Ok(answers)
+    }
+
+    /// The error for a lookup whose outputs have changed. While an operation runs on their stack or formation, they may yet
+    /// return.
+    async fn changed_outputs(
+        &self,
+        project: &ProjectId,
+        lookup: &Lookup,
+    ) -> Result<ControlError, ControlError> {
+        let key = HistoryKey::of_stack(project, &lookup.name);
+        if let Some(last) = self.services.reader.history(&key, None, 1).await?.pop()
+            && last.operation?.finished_at.is_none()
+        {
+            let message = format!(
+                "An operation is changing {lookup}, which the plan uses. Try again when it has ended."
+            );
+            return Ok(ControlError::new(ErrorCode::OperationInProgress, message));
+        }
+        let message = format!("The plan was made with {lookup}, which have changed since. Plan again.");
+        Ok(ControlError::new(ErrorCode::PlanOutdated, message))
+    }
+
+    /// The answer that a lookup of outputs would get. If it would fail, a list with the answer for each output alone, or else
+    /// its declaration, since one output without a value must not hide that another has changed.
+    async fn comparable(&self, project: &ProjectId, lookup: &Lookup) -> Result<Json, ControlError> {
+        if let Some(values) = self.present_outputs(project, lookup).await? {
+            return Ok(values);
+        }
+        let mut each = Vec::new();
+        if lookup.kind == LookupKind::Stack
+            && let Some(record) =
+                StackDoc::load(&*self.services.reader, stack_id(project, &lookup.name).as_str()).await?
+        {
+            let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
+            for (name, declared) in &record.doc.outputs {
+                if wanted.has(name) {
+                    let alone = Lookup { arguments: json!([name]), ..wanted.asked.clone() };
+                    let answer = self.present_outputs(project, &alone).await?;
+                    each.push(
+                        answer.unwrap_or_else(|| json!([name, sha256_hex(declared.to_string().as_bytes())])),
+                    );
+                }
+            }
+        }
+        Ok(Json::Array(each))
+    }
+
+    /// The answer that a lookup of outputs would get; `None` if it would fail.
+    async fn present_outputs(
+        &self,
+        project: &ProjectId,
+        lookup: &Lookup,
+    ) -> Result<Option<Json>, ControlError> {
+        let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
+        let answer = if lookup.kind == LookupKind::Stack {
+            stack_outputs(&self.services, None, project, wanted).await
+        } else {
+            let Some(outputs) = active_outputs(&self.services, project, &lookup.name).await? else {
+                return Ok(None);
+            };
+            formation_outputs(&self.services, wanted, outputs)
+        };
+        match answer {
+            Ok(answer) => Ok(Some(answer.values)),
+            Err(error) if error.code == ErrorCode::ValidationFailed => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     /// The reads that a plan must repeat; none unless it can lose data.
     ///
     /// Each is made once here, with the permissions of the caller. Whoever applies the plan may have more, and must not be
@@ -72,7 +173,7 @@ impl SavedLookups {
         options: &RequestOptions,
         plan: &Plan,
         changes: &[PlanChange],
-    ) -> Result<Vec<SavedRead>, ControlError> {
+    ) -> Result<Vec<AssumedRead>, ControlError> {
         let destroying = destroying_steps(plan, changes);
         let mut reads = Vec::new();
         if destroying.is_empty() {
@@ -85,7 +186,7 @@ impl SavedLookups {
                 continue;
             }
             let Question { target, arguments } = Question::deserialize(question.expose()).unwrap_or_default();
-            let mut read = SavedRead {
+            let mut read = AssumedRead {
                 type_name: lookup.name.clone(),
                 target,
                 arguments,
@@ -93,7 +194,7 @@ impl SavedLookups {
                 attributes: None,
                 values: Json::Null,
             };
-            read.values = read.counted(lookup.values.clone());
+            read.values = counted(&read, lookup.values.clone());
             // Only to check that the caller may make this read.
             self.present_answer(principal, &plan.project, &read).await?;
             reads.push(read);
@@ -115,22 +216,15 @@ impl SavedLookups {
     }
 
     /// Repeats the reads of a saved plan. A preview leaves out those that its caller may not make.
-    ///
-    /// # Errors
-    /// `PLAN_OUTDATED` if an answer has changed; those of a lookup.
-    pub(crate) async fn check_answers_unchanged(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        reads: &[SavedRead],
-        is_preview: bool,
-    ) -> Result<(), ControlError> {
+    async fn check_reads(&self, context: &GuardContext<'_>) -> Result<(), ControlError> {
+        let principal: &Principal = context.caller;
+        let project = &context.plan.project;
         let mut differing = Vec::new();
-        for read in reads {
+        for read in &context.options.assumed.reads {
             match self.present_answer(principal, project, read).await {
                 Ok(first) if first == read.values => {}
                 Ok(first) => differing.push((read, first)),
-                Err(error) if is_preview && error.code == ErrorCode::Forbidden => {}
+                Err(error) if context.intent != Intent::Run && error.code == ErrorCode::Forbidden => {}
                 Err(error) => return Err(error),
             }
         }
@@ -155,7 +249,7 @@ impl SavedLookups {
         &self,
         principal: &Principal,
         project: &ProjectId,
-        read: &SavedRead,
+        read: &AssumedRead,
     ) -> Result<Json, ControlError> {
         // The effects of a read are not those of the operation, so it has an authorisation of its own.
         let caller = self.pipeline.authoriser.authorise_lookup(principal, project, Purpose::Plan).await?;
@@ -167,14 +261,14 @@ impl SavedLookups {
             arguments: Secret::new(read.arguments.clone()),
             take_over: read.take_over,
         };
-        let answer = Box::pin(self.data.read_data(&caller, project, &request)).await?;
-        Ok(read.counted(answer.values))
+        let answer = Box::pin(self.read_data(&caller, project, &request)).await?;
+        Ok(counted(read, answer.values))
     }
 }
 
 /// The reads of the declared data sources among some steps, without their answers. Only the attributes that the other
 /// steps refer to count.
-fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) -> Vec<SavedRead> {
+fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) -> Vec<AssumedRead> {
     let sources: Vec<&Step> =
         steps.iter().copied().filter(|step| plan.is_data_source(&step.type_name)).collect();
     if sources.is_empty() {
@@ -202,7 +296,7 @@ fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) 
         if to_source.is_empty() {
             continue;
         }
-        reads.push(SavedRead {
+        reads.push(AssumedRead {
             type_name: source.type_name.to_string(),
             target: target_of(forma, source),
             arguments: wire::write_value(&source.properties),
@@ -240,4 +334,18 @@ fn target_of(forma: &Forma, resource: &Resource) -> Json {
     };
     let mut document = wire::write(&Forma { targets: vec![target.clone()], ..Forma::default() });
     document["Targets"][0].take()
+}
+
+/// The part of a read's answer that is compared.
+fn counted(read: &AssumedRead, mut values: Json) -> Json {
+    let Some(members) = values.as_object_mut() else { return values };
+    if let Some(attributes) = &read.attributes {
+        members.retain(|name, _| attributes.contains(name));
+    }
+    // A source without arguments names the caller, or the target's place, which has a check of its own. A plan is often
+    // applied under another role than it was made with.
+    if read.arguments.as_object().is_none_or(|arguments| arguments.values().all(Json::is_null)) {
+        members.retain(|_, value| !value.is_string() && !value.is_null());
+    }
+    values
 }
