@@ -37,6 +37,13 @@ pub(crate) enum PluginError {
     /// A release has no archive for this machine.
     #[error("found no archive for {platform} at `{place}`{}", only_for(others))]
     NoArchive { place: String, platform: String, others: Vec<String> },
+    /// The locked archive was installed from a path.
+    #[error(
+        "the plugin `{}` cannot be downloaded: it was locked from the file `{}`",
+        clean(name),
+        clean(file)
+    )]
+    LockedFromFile { name: String, file: String },
     /// The lock has no archive for this machine.
     #[error(
         "`formwork.lock` has no archive of the plugin `{}` for {platform}{}",
@@ -146,6 +153,7 @@ impl PluginError {
             Self::NoArchive { .. } => {
                 "pass the URL of this platform's archive. If there is none, build the plugin and pass its directory"
             }
+            Self::LockedFromFile { .. } => "run `formwork plugin install PATH` with that file",
             Self::PlatformNotLocked { .. } => {
                 "to add one to the lock, run `formwork plugin install URL` with this platform's archive"
             }

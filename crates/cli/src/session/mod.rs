@@ -94,7 +94,7 @@ impl Session {
         self.inner.send_rules(rules);
     }
 
-    /// Fails if a server runs another version of a plugin than the project has pinned.
+    /// Fails if a server runs another build of a plugin than the project has pinned.
     pub(crate) async fn require_locked_plugins(&self) -> Result<(), CommandError> {
         let context = context();
         let refusal = Box::pin(self.inner.refusal_of_server(&context)).await?;

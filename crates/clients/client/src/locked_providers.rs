@@ -3,6 +3,7 @@
 
 use formwork_plugin_host::{PluginIndex, PublishedArchives};
 use pkl_project::PROJECT_FILE;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,15 +91,21 @@ pub(crate) fn plugin_versions_in(root: &Path) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The locked archives of the project in `root`, by the names of their plugins. A lock file that cannot be read names none.
+/// The locked archives of the project in `root`, by the names of their plugins.
 pub(crate) fn archives_in(root: &Path) -> BTreeMap<String, PublishedArchives> {
+    pins_in(root, "archives")
+}
+
+/// The locked digests of schemas of the project in `root`, by the names of their plugins.
+pub(crate) fn schemas_in(root: &Path) -> BTreeMap<String, String> {
+    pins_in(root, "schema")
+}
+
+/// One member of each plugin that has it. A lock file that cannot be read has none.
+fn pins_in<T: DeserializeOwned>(root: &Path, member: &str) -> BTreeMap<String, T> {
     let lock = read(root);
     let plugins = lock["plugins"].as_object().into_iter().flatten();
-    plugins
-        .filter_map(|(name, entry)| {
-            Some((name.clone(), PublishedArchives::deserialize(&entry["archives"]).ok()?))
-        })
-        .collect()
+    plugins.filter_map(|(name, entry)| Some((name.clone(), T::deserialize(&entry[member]).ok()?))).collect()
 }
 
 fn read(root: &Path) -> Value {

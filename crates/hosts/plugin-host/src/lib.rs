@@ -58,7 +58,8 @@ pub use formwork_plugin::ResourcePlugin;
 pub use indexed::{GeneratedPlugin, IndexedProgram, IndexedServer, PluginIndex, indexed_plugins};
 pub use install::{
     PLATFORMS, Packed, PackedArchive, PluginOrigin, PreparedPlugin, PublishedArchive, PublishedArchives,
-    Release, SetupError, installed_versions, pack, this_platform, uninstall, version_directory,
+    Release, SetupError, installed_versions, pack, schema_digest, this_platform, uninstall,
+    version_directory,
 };
 pub use installed::chosen_below_highest;
 pub use layout::schema_directory;

@@ -34,6 +34,8 @@ pub struct InstalledSchema {
     pub index: Option<PluginIndex>,
     /// Where the plugin's files come from.
     pub origin: PluginOrigin,
+    /// Its [digest](crate::schema_digest), unless the plugin is built in or a provider's.
+    pub digest: Option<String>,
 }
 
 impl InstalledSchema {
@@ -52,6 +54,11 @@ impl InstalledSchema {
         let of = |installed: Installed, scratch| Self {
             index: PluginIndex::read(&installed.directory).ok().flatten(),
             origin: PluginOrigin::from_directory(&installed.directory, &installed.name),
+            digest: if installed.built_in.is_some() {
+                None
+            } else {
+                crate::schema_digest(&installed.directory)
+            },
             directory: installed.schema(),
             name: installed.name,
             version: installed.version,

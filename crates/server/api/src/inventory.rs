@@ -84,6 +84,12 @@ pub struct InstalledPlugin {
     pub namespace: String,
     /// Those of its types that can be used: none, if it is broken or turned off.
     pub resource_types: Vec<String>,
+    /// The SHA-256 of the archive that its files are from, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive_checksum: Option<String>,
+    /// The digest of its schema, unless it is built in or a provider's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema_digest: Option<String>,
 }
 
 /// The Pkl schema of an installed plugin, for a client that does not have the plugin.
@@ -102,6 +108,9 @@ pub struct PluginSchema {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub index: Option<serde_json::Value>,
+    /// The digest by which a project locks it, unless the plugin is built in or a provider's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema_digest: Option<String>,
     /// The contents of the files, by relative path. Empty if the request named their digest.
     pub files: BTreeMap<String, String>,
 }

@@ -174,6 +174,9 @@ pub(super) async fn locked(release: Release, archives: &PublishedArchives) -> Re
         let others = archives.keys().cloned().collect();
         return Err(PluginError::PlatformNotLocked { name: release.name, platform, others });
     };
+    if !archive.url.contains("://") {
+        return Err(PluginError::LockedFromFile { name: release.name, file: archive.url.clone() });
+    }
     let address = Address::parse(&archive.url)?;
     let bytes = get_archive(&address).await?;
     let found = sha256_hex(&bytes);

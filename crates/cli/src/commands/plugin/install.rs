@@ -14,7 +14,7 @@ use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
 use formwork_plugin_host::{
     OutputObserver, PluginOrigin, PreparedPlugin, PublishedArchives, Release, installed_versions,
-    version_directory,
+    schema_digest, version_directory,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -79,7 +79,9 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         unpack(download::named(address).await?, &directory)?
     } else {
         let copied = PreparedPlugin::copy(path, arguments.program.as_deref(), &directory);
-        (copied.map_err(PluginError::from)?, PublishedArchives::new())
+        let copied = copied.map_err(PluginError::from)?;
+        let archives = pin::archives_at(path, copied.sha256.clone());
+        (copied, archives)
     };
     let name = prepared.name.clone();
     let version = prepared.version.clone();
@@ -87,19 +89,19 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
     let entry = entry.filter(|entry| entry.version == version && !arguments.relock);
     let locked = entry.map(|entry| entry.archives.clone()).unwrap_or_default();
     // All checks come before the program is started.
-    if address.is_none() {
-        pin::check_file(path, prepared.sha256.as_deref(), &locked)?;
-    }
-    let archives = pin::merged(locked, published.clone())?;
+    let archives = pin::merged(locked.clone(), published.clone())?;
+    // The archive of another platform is added to a lock that has some.
+    let writes_lock = writes_lock || !locked.is_empty() && archives != locked;
     let replaced =
         PluginOrigin::from_directory(&version_directory(&directory, &name, &version), &name).published();
     let installed = put_in_place(&data_dir, prepared, published, arguments.no_verify).await?;
     let is_same_release = PluginOrigin::from_directory(&installed, &name).satisfies(&replaced);
+    let schema = schema_digest(&installed).filter(|_| archives.is_empty());
     let installed = installed.display().to_string();
     let mut message = format!("installed {name} {version} in {}\n", clean(&installed));
     match &project {
         Some((root, _)) if writes_lock => {
-            let entry = LockedPlugin { archives, ..LockedPlugin::of_version(version.clone()) };
+            let entry = LockedPlugin { archives, schema, ..LockedPlugin::of_version(version.clone()) };
             message += &pin::record(root, &name, entry).await?;
         }
         None if address.is_some() => {
@@ -120,8 +122,8 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
     }
     if !is_same_release && !arguments.relock {
         say(format_args!(
-            "warning: this replaced the downloaded {name} {version} with other files, which a project that has \
-             locked it refuses, except on a server; `formwork plugin install` in the project restores it"
+            "warning: this replaced the archive of {name} {version} with other files, which a project that has \
+             locked it refuses; `formwork plugin install` in the project restores it"
         ));
     }
     let locked_version = match &project {

@@ -6,7 +6,7 @@ use crate::error::{CommandError, PluginError};
 use formwork_client::project::definition::{imported_copies, nearest_project};
 use formwork_client::project::lock::{FILE, Lock, LockedPlugin};
 use formwork_client::project::schemas;
-use formwork_plugin_host::{PublishedArchives, this_platform};
+use formwork_plugin_host::{PublishedArchive, PublishedArchives, this_platform};
 use pkl_project::PROJECT_FILE;
 use std::path::{Path, PathBuf};
 
@@ -21,20 +21,10 @@ pub(crate) fn current_project() -> Result<Option<(PathBuf, Lock)>, CommandError>
     Ok(Some((root, lock)))
 }
 
-/// Fails if a file is an archive, and not the one that is locked for this platform.
-pub(super) fn check_file(
-    path: &Path,
-    sha256: Option<&str>,
-    locked: &PublishedArchives,
-) -> Result<(), PluginError> {
-    match (sha256, locked.get(&this_platform())) {
-        (Some(found), Some(archive)) if found != archive.sha256 => Err(PluginError::Changed {
-            place: path.display().to_string(),
-            locked: archive.sha256.clone(),
-            found: found.to_owned(),
-        }),
-        _ => Ok(()),
-    }
+/// The archives of a plugin that is installed from a path: this platform's, if the file is one with this checksum.
+pub(super) fn archives_at(path: &Path, sha256: Option<String>) -> PublishedArchives {
+    let url = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    sha256.map(|sha256| (this_platform(), PublishedArchive { url, sha256 })).into_iter().collect()
 }
 
 /// The locked archives, and the published ones for other platforms. Fails if the two differ for a platform.
@@ -56,7 +46,7 @@ pub(super) fn merged(
 pub(super) async fn record(root: &Path, name: &str, entry: LockedPlugin) -> Result<String, CommandError> {
     let platforms: Vec<&str> = entry.archives.keys().map(String::as_str).collect();
     let extent = if platforms.is_empty() {
-        "without a checksum".to_owned()
+        "by its schema".to_owned()
     } else {
         format!("for {}", platforms.join(", "))
     };

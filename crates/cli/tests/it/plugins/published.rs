@@ -149,11 +149,21 @@ fn a_clone_installs_the_locked_version_only_when_it_is_told_to() {
 }
 
 #[test]
-fn the_lock_is_compared_with_the_version_that_a_server_runs() {
+fn the_lock_is_compared_with_the_build_that_a_server_runs() {
     let publisher = Publisher::new();
     let user = publisher.user();
     user.run(&["plugin", "install", &publisher.publish("0.1.0", "first", &[&this_platform()])]).ok();
     let _server = user.agent();
+    // The project locks another archive of that version, from a path.
+    publisher.publish("0.1.0", "second", &[&this_platform()]);
+    let name = format!("notes_0.1.0_{}.tar.gz", this_platform());
+    let file = publisher.author.path().join("dist").join(&name).display().to_string();
+    user.run(&["plugin", "install", &file]).ok();
+    in_project(&user, &["init", "--include", "notes"]).ok();
+    assert_eq!(entry(&user)["archives"][this_platform()]["url"], name);
+    let refused = in_project(&user, &["plan"]).exits(1).stderr;
+    assert!(refused.contains("the server runs another build of it"), "{refused}");
+
     let newer = publisher.publish("0.2.0", "first", &[&this_platform()]);
     in_project(&user, &["plugin", "install", &newer]).ok();
     let mismatch = "requires version 0.2.0 of the plugin `notes`, but the server runs 0.1.0";
@@ -236,13 +246,22 @@ fn another_build_of_a_locked_version_is_refused_until_the_project_accepts_it() {
     in_project(&user, &["plugin", "install", &url]).ok();
     let source = publisher.author.path().join("notes").display().to_string();
     let replaced = user.run(&["plugin", "install", &source]).ok().stderr;
-    assert!(replaced.contains("replaced the downloaded notes 0.1.0"), "{replaced}");
+    assert!(replaced.contains("replaced the archive of notes 0.1.0"), "{replaced}");
     let refused = in_project(&user, &["plan"]).exits(1).stderr;
     assert!(refused.contains("the installed files are not those of its archive"), "{refused}");
     let upgraded = in_project(&user, &["init", "--upgrade"]).ok().stdout;
     assert!(upgraded.contains("notes 0.1.0, now locked without checksums"), "{upgraded}");
-    assert_eq!(entry(&user), json!({ "version": "0.1.0" }));
+    assert!(entry(&user)["archives"].is_null());
     assert_eq!(in_project(&user, &["plugin", "install", &source]).ok().stderr, "");
+    in_project(&user, &["plan"]).ok();
+
+    publisher
+        .author
+        .write("notes/schema/pkl/extra.pkl", "/// A module of a later build.\nmodule notes.extra\n");
+    user.run(&["plugin", "install", &source]).ok();
+    let refused = in_project(&user, &["plan"]).exits(1).stderr;
+    assert!(refused.contains("the installed one has another schema"), "{refused}");
+    in_project(&user, &["init", "--upgrade"]).ok();
     in_project(&user, &["plan"]).ok();
 }
 

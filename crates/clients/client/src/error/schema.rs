@@ -13,8 +13,12 @@ pub(super) const OTHER_ARCHIVE_HINT: &str = "run `formwork plugin install` in th
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants and their fields")]
 pub enum SchemaError {
-    /// The installed version of a plugin is not the locked one.
-    #[error("`{}` requires version {locked} of the plugin `{name}`, but {installed} is installed", lock.display())]
+    /// The installed version or schema of a plugin is not the locked one.
+    #[error("`{}` requires version {locked} of the plugin `{name}`, but {}", lock.display(), if installed == locked {
+        "the installed one has another schema".to_owned()
+    } else {
+        format!("{installed} is installed")
+    })]
     VersionMismatch { lock: PathBuf, name: String, locked: String, installed: String },
     /// The installed plugin is not from an archive that the lock names.
     #[error("`{}` requires version {locked} of the plugin `{name}`, {}", lock.display(), match installed {
@@ -23,8 +27,12 @@ pub enum SchemaError {
         Some(installed) => format!("but {installed} is installed"),
     })]
     ArchiveMismatch { lock: PathBuf, name: String, locked: String, installed: Option<String> },
-    /// The server runs another version of a plugin than the locked one.
-    #[error("`{}` requires version {locked} of the plugin `{name}`, but the server runs {running}", lock.display())]
+    /// The server runs another version or build of a plugin than the locked one.
+    #[error("`{}` requires version {locked} of the plugin `{name}`, but the server runs {}", lock.display(), if running == locked {
+        "another build of it"
+    } else {
+        running.as_str()
+    })]
     ServerMismatch { lock: PathBuf, name: String, locked: String, running: String },
     /// The locked package of a provider is not the installed one.
     #[error("`{}` requires {provider} {locked}, {}", lock.display(), match installed {
@@ -114,7 +122,7 @@ impl SchemaError {
             ),
             Self::ServerMismatch { .. } => Some(
                 "have the server's operator run `formwork plugin install` there, in a checkout of the project or with \
-                 the plugin's URL, and restart the server",
+                 the plugin's URL or path, and restart the server",
             ),
             Self::ProviderMismatch { installed: None, .. } => Some(
                 "run `formwork provider install` in the project, and on each of its servers; without a \

@@ -37,21 +37,26 @@ pub struct LockedPlugin {
     /// Set if the plugin is that of a Terraform or OpenTofu provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<LockedProvider>,
-    /// Its archives by platform, if it was installed from a URL.
+    /// Its archives by platform, if it was installed from one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub archives: PublishedArchives,
+    /// The digest of its schema, if it has no archives and is neither built in nor a provider's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema: Option<String>,
 }
 
 impl LockedPlugin {
     /// An entry with only a version.
     pub fn of_version(version: String) -> Self {
-        Self { version, provider: None, archives: PublishedArchives::new() }
+        Self { version, provider: None, archives: PublishedArchives::new(), schema: None }
     }
 
     /// Whether a schema is that of the locked plugin.
     pub fn admits_schema(&self, schema: &InstalledSchema) -> bool {
         let provenance = schema.index.as_ref().and_then(Provenance::from_index);
-        self.admits(&schema.version, provenance.as_ref()) && schema.origin.satisfies(&self.archives)
+        self.admits(&schema.version, provenance.as_ref())
+            && schema.origin.satisfies(&self.archives)
+            && (self.schema.is_none() || self.schema == schema.digest)
     }
 
     /// Whether an installed plugin has the locked version, and a provider's the locked package.
@@ -76,7 +81,11 @@ impl Lock {
             let provider = kept
                 .and_then(|locked| locked.provider.clone())
                 .or(provenance.map(|installed| installed.provider));
-            (schema.name.clone(), LockedPlugin { version: schema.version.clone(), provider, archives })
+            let digest = schema.digest.clone().filter(|_| archives.is_empty());
+            (
+                schema.name.clone(),
+                LockedPlugin { version: schema.version.clone(), provider, archives, schema: digest },
+            )
         };
         let plugins = schemas.filter(|schema| !old.is_module_package(&schema.name));
         Self { plugins: plugins.map(entry).collect(), ..old.without_plugins() }
@@ -225,15 +234,19 @@ mod tests {
 
     /// The lock that follows `old` if version 1.0.0 of the plugin `a` has this origin.
     fn lock_of(origin: PluginOrigin, old: &Lock) -> Lock {
-        let schema = InstalledSchema {
+        Lock::from_schemas(std::iter::once(&schema_of(origin, "first")), old)
+    }
+
+    fn schema_of(origin: PluginOrigin, digest: &str) -> InstalledSchema {
+        InstalledSchema {
             name: "a".to_owned(),
             version: "1.0.0".to_owned(),
             directory: "a".into(),
             scratch: Vec::new(),
             index: None,
             origin,
-        };
-        Lock::from_schemas(std::iter::once(&schema), old)
+            digest: Some(digest.to_owned()),
+        }
     }
 
     fn downloaded(platform: &str) -> PluginOrigin {
@@ -247,6 +260,15 @@ mod tests {
         assert_eq!(lock_of(downloaded("darwin_arm64"), &pinned), pinned);
         assert_eq!(lock_of(PluginOrigin::Server, &pinned), pinned);
         assert!(lock_of(PluginOrigin::Unverified, &pinned).plugins["a"].archives.is_empty());
+    }
+
+    #[test]
+    fn a_plugin_without_an_archive_is_locked_by_its_schema() {
+        let pinned = lock_of(PluginOrigin::Unverified, &Lock::default());
+        for origin in [PluginOrigin::Unverified, PluginOrigin::Server, downloaded("linux_amd64")] {
+            assert!(pinned.plugins["a"].admits_schema(&schema_of(origin.clone(), "first")));
+            assert!(!pinned.plugins["a"].admits_schema(&schema_of(origin, "second")));
+        }
     }
 
     #[test]

@@ -212,5 +212,6 @@ pub(super) fn package(lock: &Lock) -> Result<InstalledSchema, SchemaError> {
         scratch: vec![scratch],
         index: None,
         origin: PluginOrigin::Unverified,
+        digest: None,
     })
 }

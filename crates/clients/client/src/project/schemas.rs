@@ -352,6 +352,7 @@ mod tests {
                 scratch: Vec::new(),
                 index: None,
                 origin: PluginOrigin::Unverified,
+                digest: None,
             },
         )
     }

@@ -79,6 +79,7 @@ pub(super) fn unpack(name: &str, schema: &PluginSchema) -> Result<InstalledSchem
         scratch: vec![scratch],
         index,
         origin: PluginOrigin::Server,
+        digest: schema.schema_digest.clone(),
     })
 }
 

@@ -61,36 +61,45 @@ impl Session {
         }
     }
 
-    /// The refusal for a server that runs another version of a plugin than the one whose archives are locked. An entry
-    /// with only a version gets a notice instead, since it has never bound a server.
+    /// The refusal for a server that runs another build of a plugin than the one whose archives or schema are locked. An
+    /// entry with only a version gets a notice instead, since it has never bound a server.
     ///
     /// # Errors
-    /// The lock has archives, and the server does not list its plugins.
+    /// The lock pins a build, and the server does not list its plugins.
     pub async fn refusal_of_server(&self, context: &Context) -> Result<Option<SchemaError>, ClientError> {
         let Some(root) = context.pkl_project().filter(|_| !self.is_embedded()) else { return Ok(None) };
         let archives = locked_providers::archives_in(&root);
+        let schemas = locked_providers::schemas_in(&root);
+        let is_pinned = |name: &str| archives.contains_key(name) || schemas.contains_key(name);
         let mut versions = versions_of(context);
         // Built-in plugins come with each side's own release of Formwork.
         if let Ok(data_dir) = DataDir::locate(&Environment::from_process()) {
             let built_in = (context.built_in)(&data_dir).plugins;
             versions.retain(|name, _| {
-                archives.contains_key(name) || built_in.iter().all(|plugin| plugin.name != name.as_str())
+                is_pinned(name) || built_in.iter().all(|plugin| plugin.name != name.as_str())
             });
         }
         if versions.is_empty() {
             return Ok(None);
         }
         let served = match self.served_plugins().await {
-            Err(_) if archives.is_empty() => return Ok(None),
+            Err(_) if archives.is_empty() && schemas.is_empty() => return Ok(None),
             served => served?,
         };
         // A plugin that is turned off, or has no usable directory, is listed without a version. It never runs.
         let served = served.into_iter().filter(|plugin| !plugin.version.is_empty());
-        for InstalledPlugin { name, version: running, .. } in served {
-            let Some(locked) = versions.remove(&name).filter(|locked| *locked != running) else { continue };
-            let is_pinned = archives.contains_key(&name);
+        for InstalledPlugin { name, version: running, archive_checksum, schema_digest, .. } in served {
+            let Some(locked) = versions.remove(&name) else { continue };
+            let has_archive = archives.get(&name).is_none_or(|locked| {
+                locked.values().any(|archive| Some(&archive.sha256) == archive_checksum.as_ref())
+            });
+            let has_schema = schemas.get(&name).is_none_or(|locked| Some(locked) == schema_digest.as_ref());
+            if locked == running && has_archive && has_schema {
+                continue;
+            }
+            let is_refused = is_pinned(&name);
             let mismatch = SchemaError::ServerMismatch { lock: root.join(FILE), name, locked, running };
-            if is_pinned {
+            if is_refused {
                 return Ok(Some(mismatch));
             }
             context.notify(Notice::LockedPlugin(&mismatch.to_string()));

@@ -15,7 +15,7 @@ use formwork_core_model::{PluginHints, TypeRules as _};
 use formwork_forma::extract::PklWriter;
 use formwork_plugin_host::{
     ChosenVersions, HostOptions, IndexedVersion, InstalledSchema, OutputObserver, Plugin, PluginOptions,
-    Plugins, SchemaPackages,
+    PluginOrigin, Plugins, SchemaPackages, schema_digest,
 };
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
@@ -289,7 +289,11 @@ fn provider(plugin: &Plugin) -> Option<Provider> {
 /// Describes a plugin for `Control`, with the names of its usable types.
 fn installed(plugin: &Plugin) -> InstalledPlugin {
     let usable = plugin.types.iter().filter(|rules| rules.unavailable().is_none());
+    let directory = plugin.directory.as_deref().filter(|_| !plugin.built_in);
     InstalledPlugin {
+        archive_checksum: directory
+            .and_then(|directory| PluginOrigin::from_directory(directory, &plugin.name).into_checksum()),
+        schema_digest: directory.and_then(schema_digest),
         name: plugin.name.clone(),
         version: plugin.version.clone(),
         namespace: plugin.namespace.clone(),

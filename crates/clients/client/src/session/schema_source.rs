@@ -48,6 +48,7 @@ impl SchemaSource for InstalledSchemas {
         if index.as_ref().is_none_or(|index| Some(index.digest.as_str()) != digest) {
             schema.files = texts(&root, MAX_SCHEMA)?;
         }
+        schema.schema_digest = formwork_plugin_host::schema_digest(&directory).filter(|_| !plugin.built_in);
         schema.index = index.map(|index| json!(index));
         Ok(Some(schema))
     }

@@ -69,6 +69,10 @@ pub struct InstalledPlugin {
     pub namespace: String,
     /// Its usable types: none if it is broken or disabled.
     pub types: Vec<TypeName>,
+    /// The SHA-256 of the archive that its files are from, if any.
+    pub archive_checksum: Option<String>,
+    /// The digest of its schema, unless it is built in or a provider's.
+    pub schema_digest: Option<String>,
 }
 
 /// The resource types of a target.

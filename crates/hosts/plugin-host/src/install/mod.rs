@@ -6,7 +6,7 @@ mod origin;
 mod pack;
 mod release;
 
-pub use origin::{PluginOrigin, PublishedArchive, PublishedArchives};
+pub use origin::{PluginOrigin, PublishedArchive, PublishedArchives, schema_digest};
 pub use pack::{Packed, PackedArchive, pack};
 pub use release::{PLATFORMS, Release, this_platform};
 

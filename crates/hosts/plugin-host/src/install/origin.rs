@@ -1,8 +1,8 @@
-//! The record of the archive that a version was installed from, which a project's lock is compared with.
+//! The archive that a version was installed from, and the digest of its schema. A project's lock is compared with them.
 
 use super::{SetupError, cannot};
 use crate::installed::{MANIFEST, SCHEMA};
-use crate::tree;
+use crate::{PluginIndex, tree};
 use formwork_secret::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 /// The record's file, beside the manifest.
 const FILE: &str = "origin.json";
 
-/// An archive that can be downloaded.
+/// An archive of a plugin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublishedArchive {
-    /// Its URL, without a login or a query.
+    /// Its URL, without a login or a query; or its file's name, if it was installed from a path.
     pub url: String,
     /// The SHA-256 of its bytes, in hex.
     pub sha256: String,
@@ -36,7 +36,7 @@ pub enum PluginOrigin {
     Archive {
         /// The archive's checksum.
         sha256: String,
-        /// The published archives of its version; empty unless it was downloaded.
+        /// The known archives of its version.
         published: PublishedArchives,
     },
     /// From a server, whose operator chooses its plugins.
@@ -59,7 +59,7 @@ impl PluginOrigin {
         let text = fs::read(directory.join(FILE)).unwrap_or_default();
         let Ok(record) = serde_json::from_slice::<Record>(&text) else { return Self::Unverified };
         let has = |describe: Describe, digest: &str| {
-            digest_files(directory, name, describe).is_ok_and(|found| found == digest)
+            digest_plugin(directory, name, describe).is_ok_and(|found| found == digest)
         };
         if has(stamp_of, &record.stamp) || has(sha256_of, &record.contents) {
             Self::Archive { sha256: record.sha256, published: record.published }
@@ -75,6 +75,14 @@ impl PluginOrigin {
             Self::Archive { sha256, .. } => locked.values().any(|archive| archive.sha256 == *sha256),
             Self::Server => true,
             Self::Unverified => false,
+        }
+    }
+
+    /// The checksum of the plugin's archive, if it is from one.
+    pub fn into_checksum(self) -> Option<String> {
+        match self {
+            Self::Archive { sha256, .. } => Some(sha256),
+            Self::Unverified | Self::Server => None,
         }
     }
 
@@ -94,8 +102,8 @@ pub(super) fn record(
     sha256: String,
     published: PublishedArchives,
 ) -> Result<(), SetupError> {
-    let contents = digest_files(directory, name, sha256_of)?;
-    let stamp = digest_files(directory, name, stamp_of)?;
+    let contents = digest_plugin(directory, name, sha256_of)?;
+    let stamp = digest_plugin(directory, name, stamp_of)?;
     let record = serde_json::json!(Record { sha256, published, contents, stamp });
     let path = directory.join(FILE);
     fs::write(&path, format!("{record:#}\n")).map_err(cannot("write", &path))
@@ -105,12 +113,33 @@ pub(super) fn record(
 type Describe = fn(&Path) -> io::Result<String>;
 
 /// A digest of the program, the manifest and the schema. A plugin may write other files, since it runs in `directory`.
-fn digest_files(directory: &Path, name: &str, describe: Describe) -> Result<String, SetupError> {
-    let mut files = vec![PathBuf::from(name), PathBuf::from(MANIFEST)];
+fn digest_plugin(directory: &Path, name: &str, describe: Describe) -> Result<String, SetupError> {
+    let mut files = schema_files(directory)?;
+    files.extend([PathBuf::from(name), PathBuf::from(MANIFEST)]);
+    digest_files(directory, files, describe)
+}
+
+/// A digest of the Pkl modules of the plugin in `directory`. Unlike its program, they are the same in every build of one source.
+/// `None` for a provider, which is locked by its package, or if they cannot be read.
+pub fn schema_digest(directory: &Path) -> Option<String> {
+    if PluginIndex::is_in(directory) {
+        return None;
+    }
+    let mut files = schema_files(directory).ok()?;
+    files.retain(|file| file.extension().is_some_and(|ending| ending == "pkl"));
+    digest_files(directory, files, sha256_of).ok()
+}
+
+fn schema_files(directory: &Path) -> Result<Vec<PathBuf>, SetupError> {
+    let mut files = Vec::new();
     tree::walk::<SetupError>(&directory.join(SCHEMA), &mut |within, _, _| {
         files.push(Path::new(SCHEMA).join(within));
         Ok(())
     })?;
+    Ok(files)
+}
+
+fn digest_files(directory: &Path, mut files: Vec<PathBuf>, describe: Describe) -> Result<String, SetupError> {
     files.sort();
     let mut digest = Sha256::new();
     for file in files {

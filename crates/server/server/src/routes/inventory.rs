@@ -309,5 +309,7 @@ fn plugin_view(plugin: &control::InstalledPlugin) -> wire::InstalledPlugin {
         version: plugin.version.clone(),
         namespace: plugin.namespace.clone(),
         resource_types: plugin.types.iter().map(ToString::to_string).collect(),
+        archive_checksum: plugin.archive_checksum.clone(),
+        schema_digest: plugin.schema_digest.clone(),
     }
 }
