@@ -11,6 +11,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     };
     let binary = cargo::formwork(directory, if options.contains(&"--scale") { "release" } else { "dev" })?;
     Part::Console.install()?;
+    Part::Terraform.install()?;
     print!("{}", output_of(console_tests(&binary)?.args(options))?);
     Ok(())
 }

@@ -14,5 +14,6 @@ pub fn console_tests(binary: &Path) -> Result<Command, RigError> {
     let mut node = Command::new(prefix.join("bin/node"));
     node.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/server/console/browser-tests/run.mjs"));
     node.arg("--binary").arg(binary).arg("--packages").arg(prefix).args(["--chromium", CHROMIUM_LAUNCHER]);
+    node.arg("--terraform").arg(Part::Terraform.locate()?);
     Ok(node)
 }

@@ -10,6 +10,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let operations: usize = options.number("--operations", 1000)?;
     let binary = options.formwork()?;
     Part::Console.install()?;
+    Part::Terraform.install()?;
     let mut tests = console_tests(&binary)?;
     let printed = output_of(tests.arg("--scale").env("FORMWORK_TEST_OPERATIONS", operations.to_string()))?;
     print!("{printed}");

@@ -6,8 +6,8 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::records::stacks::known_stack;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::template::Formations;
-use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp, sha256_hex};
-use formwork_deploy::observe::drift::known_drift::{KnownDrift, Seen};
+use formwork_core_model::{Json, ProjectId, Row, RowId, Timestamp, sha256_hex};
+use formwork_deploy::observe::drift::known_drift::{KnownDrift, Reading, Seen};
 use formwork_forma_model::is_forma_stack;
 use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
@@ -23,8 +23,8 @@ const MAX_LISTED: usize = 50;
 
 /// The findings of a sync about one stack.
 pub(crate) struct Findings {
-    /// Each object that it has read, with the generation of its row.
-    pub(crate) seen: BTreeMap<RowId, (Generation, Seen)>,
+    /// Each object that it has read.
+    pub(crate) seen: BTreeMap<RowId, Reading>,
     pub(crate) behind: Option<Behind>,
 }
 
@@ -87,7 +87,7 @@ pub(crate) async fn record(
     }
     let reader = store.reader();
     let known = KnownDrift::load_to_update(&*reader, &stack.id).await?;
-    if known.is_empty() && behind.is_none() && seen.values().all(|(_, seen)| *seen == Seen::AsApplied) {
+    if known.is_empty() && behind.is_none() && seen.values().all(|reading| reading.seen == Seen::AsApplied) {
         return Ok(());
     }
     let rows = reader.rows(&stack.id).await?;

@@ -1,8 +1,8 @@
 //! The result of a sync: which objects were read, which have drifted, and why the others were not read.
 
 use crate::watched_stacks::StackRef;
-use formwork_core_model::{Generation, Row, RowId, TargetName};
-use formwork_deploy::observe::drift::known_drift::Seen;
+use formwork_core_model::{Row, RowId, TargetName};
+use formwork_deploy::observe::drift::known_drift::{Reading, Seen};
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
 use formwork_engine::Reachability;
 use formwork_rules::Law;
@@ -35,7 +35,7 @@ pub struct Synchronized {
     /// The rows that were tried, each with whether its read succeeded.
     pub(crate) looked: Vec<(RowId, bool)>,
     /// The objects of the current stack that were read, each with the generation of its row.
-    pub(crate) seen: BTreeMap<RowId, (Generation, Seen)>,
+    pub(crate) seen: BTreeMap<RowId, Reading>,
     /// The reachability of the project's targets, according to those reads.
     pub(crate) reached: BTreeSet<(TargetName, Reachability)>,
 }
@@ -131,7 +131,8 @@ impl Synchronized {
             Some(DriftFound::Gone) => Seen::Gone,
             Some(_) => Seen::Changed,
         };
-        self.seen.insert(row.id.clone(), (row.generation, seen));
+        let objects = drift.as_ref().map(ResourceDrift::object_addresses).unwrap_or_default();
+        self.seen.insert(row.id.clone(), Reading { generation: row.generation, seen, objects });
         let Some(drift) = drift else {
             self.as_left += 1;
             return;

@@ -86,6 +86,9 @@ pub struct Blame {
     /// Whether the object was read for this request. If not, `drift` is that of the last sync.
     #[serde(default)]
     pub live: bool,
+    /// When a sync last read the object, if the caller may plan the stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub synced_at: Option<Time>,
     /// The objects of a Terraform root or module call, if the caller may plan the stack.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objects: Vec<BlamedObject>,

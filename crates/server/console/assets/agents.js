@@ -2,6 +2,7 @@
 
 import { html, nothing } from "./vendor/lit-html.js";
 import { get, getInProject, ifVisible, post, route } from "./api.js";
+import { command } from "./commands.js";
 import { clean, date, number, plural, words } from "./format.js";
 import { href, offset, param, to } from "./location.js";
 import {
@@ -16,7 +17,6 @@ import {
   heading,
   notice,
   pager,
-  prose,
   status,
   submitted,
   table,
@@ -44,6 +44,15 @@ async function loadNewest(query) {
       : { data: [] };
   return { data: found.data.toReversed(), total, limit: PAGE, offset: offset() };
 }
+
+/** @param {string} [agent] */
+const chatAdvice = (agent) => (agent ? html`Talk to an agent with ${command(["chat", agent])}.` : "Deploy an agent first.");
+
+/** The reason stays stored after the call was decided, so it must not read as the call's status. @param {string} [reason] */
+const stopReason = (reason) => (reason === "pending_approval" ? "A call that needed approval" : words(reason ?? ""));
+
+/** The id of the approval that a tool's result says it waits for. @param {Json} result @returns {string | undefined} */
+const approvalId = (result) => (result?.result?.status === "pending_approval" ? result.result.approval_id : undefined);
 
 /** @param {Json} content */
 const said = (content) => (typeof content === "string" ? html`<p class="text">${clean(content)}</p>` : value(content));
@@ -101,7 +110,7 @@ export async function agentsScreen(visit) {
       html`<a class="name" href=${to.generation(it.id)}>${typeof asked === "string" && asked ? clean(asked.slice(0, 100)) : it.id}</a>`,
       names.get(it.agent_id) ?? it.agent_id,
       status(it.status),
-      words(it.stop_reason ?? ""),
+      stopReason(it.stop_reason),
       ago(it.created_at),
     ];
   };
@@ -127,7 +136,7 @@ export async function agentsScreen(visit) {
         ? table("Generations", ["Request", "Agent", "Status", "Stopped by", "Started"], page.data.map(row))
         : empty(
             "No generations",
-            page ? prose("Talk to a deployed agent with `formwork chat`.") : "You do not have permission to list them.",
+            page ? chatAdvice(query.agent_id || [...names.keys()][0]) : "You do not have permission to list them.",
           )
     }
     ${page ? pager(page) : nothing}`;
@@ -138,16 +147,19 @@ export async function agentsScreen(visit) {
 const turn = (speaker, about, body) =>
   html`<article class="card"><div class="change-title"><h3>${speaker}</h3><span class="quiet">${about}</span></div><div class="padded flow">${body}</div></article>`;
 
-/** @param {Step} step @param {number} at */
-function stepView({ model, text, tool_calls: calls = [], tool_results: results = [], usage }, at) {
+/** @param {Step} step @param {number} at @param {Approval[]} held The approvals of its generation. */
+function stepView({ model, text, tool_calls: calls = [], tool_results: results = [], usage }, at, held) {
   const callView = (/** @type {typeof calls[0]} */ call) => {
     const result = results.find((it) => it.tool_call_id === call.id);
+    const approval = held.find((it) => it.id === approvalId(result));
+    const next = approval?.follow_up_generation_id;
     return html`
       <div class="call">
         <div class="badges">${badge("violet", "Tool call")}<code class="name">${clean(call.tool_name ?? "")}</code></div>
         ${facts([
           ["Arguments", value(call.args)],
-          [result?.error ? "Error" : "Result", result && value(result.error ?? result.result)],
+          [result?.error ? "Error" : "Result", result && !approval && value(result.error ?? result.result)],
+          ["Approval", approval && html`${status(approval.status)} ${next ? html`<a href=${to.generation(next)}>See what followed</a>` : nothing}`],
         ])}
       </div>`;
   };
@@ -176,6 +188,11 @@ export async function generationScreen(visit) {
     ifVisible(get("approvals", { project_id: transcript.project_id, agent_id, status: "pending", limit: 100 })),
   ]);
   const own = (pending?.data ?? []).filter((/** @type {Approval} */ it) => it.generation_id === visit.id);
+  const ids = steps.flatMap((/** @type {Step} */ step) => step.tool_results?.map(approvalId) ?? []);
+  const others = ids.filter((/** @type {string} */ id) => id && own.every((/** @type {Approval} */ it) => it.id !== id));
+  const decided = await Promise.all(others.map((/** @type {string} */ id) => ifVisible(get(route`approvals/${id}`))));
+  // A tool could return a result of the same shape, so the approval must belong to this generation.
+  const held = [...own, ...decided.filter((it) => it?.generation_id === visit.id)];
   const waiting = approvals(visit, { ...pending, data: own, total: own.length }, names);
   const input = Array.isArray(transcript.input) ? transcript.input : [];
   const title = `Generation of ${names.get(agent_id) ?? agent_id}`;
@@ -187,7 +204,7 @@ export async function generationScreen(visit) {
         ${waiting()}
         <h2>Transcript</h2>
         ${input.map((/** @type {Json} */ it) => turn(words(String(it?.role ?? "input")), "", said(it?.content ?? it)))}
-        ${steps.map(stepView)}
+        ${steps.map((/** @type {Step} */ step, /** @type {number} */ at) => stepView(step, at, held))}
         ${output?.content && output.content !== steps.at(-1)?.text ? turn("Answer", "", said(output.content)) : nothing}
         ${input.length + steps.length ? nothing : empty("No content was recorded")}
       </div>
@@ -202,7 +219,7 @@ export async function generationScreen(visit) {
               "Tokens",
               receipt && `${number(receipt.total_input_tokens)} in, ${number(receipt.total_output_tokens)} out`,
             ],
-            ["Stopped by", words(transcript.stop_reason ?? "")],
+            ["Stopped by", stopReason(transcript.stop_reason)],
             ["Started", transcript.started_at && date(transcript.started_at)],
             ["Id", html`<code>${visit.id}</code>`],
           ])}

@@ -14,6 +14,7 @@ import { reviewScreen, reviewsScreen } from "./reviews.js";
 import { shell, useTheme } from "./shell.js";
 import { signInPage } from "./sign_in.js";
 import { stackScreen, stacksScreen } from "./stacks.js";
+import { pauseAfterTap, pauseTaps } from "./taps.js";
 
 /** @import { Screen, Visit } from "./types.js" */
 
@@ -98,6 +99,7 @@ async function load() {
   shown = { path, project: session.project, section, screen, isLoading: false };
   document.title = `${screen.title} · Formwork`;
   draw();
+  pauseTaps();
   if (isNew) toTop();
 }
 
@@ -172,5 +174,6 @@ async function start() {
 session.onEnd = () => askToSignIn("Your login has ended. Sign in again.");
 addEventListener("popstate", onNavigation);
 addEventListener("click", followLink);
+addEventListener("click", pauseAfterTap, { capture: true });
 useTheme();
 await start();

@@ -2,7 +2,8 @@
 
 import { html, nothing } from "./vendor/lit-html.js";
 import { getInProject, post, session } from "./api.js";
-import { clean, number, plural, shellWord } from "./format.js";
+import { command, loadSources } from "./commands.js";
+import { clean, number, plural } from "./format.js";
 import { offset, param, to } from "./location.js";
 import {
   Action,
@@ -18,10 +19,11 @@ import {
   stackChoice,
   status,
 } from "./parts.js";
+import { MODULE_TYPE } from "./plan_model.js";
 import { loadStackNames } from "./stacks.js";
 import { DRIFT_LEGEND, driftValues } from "./values.js";
 
-/** @import { Drift, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
+/** @import { Drift, Outputs, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
 /** @typedef {{checked: number, failed: number, skipped: number, unseen?: {name: string, resources: number, reason: string}[]}} Sync */
 
 /** @param {Drift} drift @param {StateEntry} [entry] The resource, if the card links to it. */
@@ -35,6 +37,27 @@ export const driftCard = (drift, entry) => html`
     </div>
     ${driftValues(drift)}
   </article>`;
+
+/** Reads the live objects that have these fields, and stores the result. @param {Record<string, string>} fields @returns {Promise<Sync>} */
+export function synchronize(fields) {
+  const terms = Object.entries(fields).filter(([, value]) => value);
+  const query = terms.map(([name, value]) => `${name}:${JSON.stringify(value)}`).join(" ");
+  return post("admin/synchronize", { project_id: session.project, query: query || undefined });
+}
+
+/** The commands that keep the live values, for each stack that has a forma. @param {StateEntry[]} drifted @param {Map<string, Outputs>} sources */
+function absorbNotice(drifted, sources) {
+  // The drift of a Terraform root or module cannot be absorbed.
+  const stacks = new Set(drifted.filter((it) => it.type !== MODULE_TYPE).map((it) => it.stack));
+  const steps = [...stacks].flatMap((stack) => {
+    const { source_file: file, source_environment: environment } = sources.get(stack) ?? {};
+    if (!file) return [];
+    const absorb = command(["drift", "--absorb", "--stack", stack, "--file", file], environment);
+    return [html`<li>Write them into the source with ${absorb}, and then run ${command(["apply", file], environment)}.</li>`];
+  });
+  const where = "Run these in the project, with any variables that you pass to an apply.";
+  return steps.length ? notice("blue", "Keep the live values", html`${where}<ul>${steps}</ul>`) : nothing;
+}
 
 /** @param {Sync} sync */
 function syncNotice({ checked, failed, skipped, unseen = [] }) {
@@ -51,21 +74,17 @@ function syncNotice({ checked, failed, skipped, unseen = [] }) {
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function driftScreen(visit) {
   const query = { drifted: true, stack: param("stack"), limit: PAGE, offset: offset() };
-  /** @type {[Page<StateEntry>, StackName[]]} */
-  let [page, stacks] = await Promise.all([getInProject("overview/resources", query), loadStackNames()]);
+  /** @type {[Page<StateEntry>, StackName[], Map<string, Outputs>]} */
+  let [page, stacks, sources] = await Promise.all([getInProject("overview/resources", query), loadStackNames(), loadSources()]);
   /** @type {Sync | undefined} */
   let sync;
   const action = new Action(visit);
   const check = () =>
     action.run(async () => {
       sync = undefined;
-      sync = await post("admin/synchronize", {
-        project_id: session.project,
-        query: query.stack ? `stack:${JSON.stringify(query.stack)}` : undefined,
-      });
+      sync = await synchronize({ stack: query.stack });
       page = await getInProject("overview/resources", query);
     });
-  const absorb = `formwork drift --absorb${query.stack && ` --stack ${shellWord(query.stack)}`}`;
   const view = () => html`
     ${heading("Drift", {
       about: "Changes made outside Formwork, as of the last sync.",
@@ -77,7 +96,7 @@ export async function driftScreen(visit) {
     ${
       page.data.length
         ? html`
-          ${notice("blue", "Keep the live values", html`Run <code class="command">${clean(absorb)}</code> in the project to write them into the source.`)}
+          ${absorbNotice(page.data, sources)}
           <div class="section-title"><h2>${plural(page.total, "drifted resource")}</h2>${DRIFT_LEGEND}</div>
           ${page.data.map((it) => it.drift && driftCard(it.drift, it))}`
         : empty("No drift is known", "“Check now” reads the live objects.")

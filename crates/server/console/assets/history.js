@@ -1,7 +1,7 @@
 // The list of operations, and the parts that the audit log shares with it.
 
 import { html, nothing } from "./vendor/lit-html.js";
-import { getInProject } from "./api.js";
+import { get, getInProject, ifVisible, route } from "./api.js";
 import { clean, date, words } from "./format.js";
 import { href, param, to } from "./location.js";
 import {
@@ -23,8 +23,12 @@ import {
   tabs,
 } from "./parts.js";
 import { loadStackNames } from "./stacks.js";
+import { members } from "./values.js";
 
-/** @import { Command, Page, Screen } from "./types.js" */
+/** @import { Change, Command, Screen, Update } from "./types.js" */
+
+/** The most operations whose plans are read for the last values of a deleted resource. */
+const SEARCHED_FOR_VALUES = 10;
 
 /** @param {Command} command */
 export const isRunning = (command) => ["NotStarted", "InProgress", "Canceling"].includes(command.State);
@@ -87,6 +91,41 @@ export const period = () => ({ since: startOf(param("since"), 0), until: startOf
 
 export const periodFields = () => [field("From", "since", "date"), field("To", "until", "date")];
 
+/** The change of a resource that took effect in an operation. @param {string} id @param {string} name Its label or address. */
+async function loadChange(id, name) {
+  const [answer, found] = await Promise.all(["plan", "status"].map((part) => ifVisible(get(route`commands/${id}/${part}`))));
+  /** @type {Update[]} */
+  const updates = found?.Commands[0].ResourceUpdates ?? [];
+  const isNamed = (/** @type {Update} */ it) =>
+    [it.ResourceLabel, `${it.StackName}/${it.ResourceLabel}`, `${it.StackName}/${it.ResourceType}/${it.ResourceLabel}`].includes(name);
+  const done = updates.find((it) => isNamed(it) && it.State === "Success" && it.StateMessage !== "undone");
+  /** @type {Change[]} */
+  const changes = answer?.plan.changes ?? [];
+  return changes.find(
+    (it) => it.logical_id === done?.ResourceLabel && it.resource_type === done.ResourceType && (it.stack ?? done.StackName) === done.StackName,
+  );
+}
+
+/**
+ * The values that were last applied to a resource, if it has been deleted since. They are those of its last write, since the
+ * plan of a delete shows none.
+ * @param {Command[]} commands Its operations, newest first. @param {string} name
+ */
+async function loadLastValues(commands, name) {
+  let isDeleted = false;
+  for (const { CommandId: id } of commands.slice(0, SEARCHED_FOR_VALUES)) {
+    const change = await loadChange(id, name);
+    if (!change) continue;
+    isDeleted ||= change.action === "delete";
+    if (!isDeleted) break;
+    if (change.diff) {
+      return html`<div class="section-title"><h2>Last values</h2><span class="quiet">Deleted since <a href=${to.operation(id)}>they were applied</a></span></div>
+        <div class="card">${members(change.diff.desired)}</div>`;
+    }
+  }
+  return nothing;
+}
+
 /** @returns {Promise<Screen>} */
 export async function historyScreen() {
   const query = {
@@ -101,6 +140,9 @@ export async function historyScreen() {
     getInProject("commands/status", query),
     loadStackNames(),
   ]);
+  // A narrower list may lack the latest operations.
+  const isWhole = ["since", "until", "state", "before"].every((name) => !param(name));
+  const lastValues = query.resource && isWhole ? await loadLastValues(commands, query.resource) : nothing;
   const states = choice(
     "State",
     "state",
@@ -110,6 +152,7 @@ export async function historyScreen() {
     ${historyHeading("history")}
     ${filters([field("Resource", "resource", "search", "Label or address"), stackChoice(stacks), states, periodFields()])}
     ${commandTable(commands)}
-    ${cursorPager(more && commands.at(-1)?.CommandId)}`;
+    ${cursorPager(more && commands.at(-1)?.CommandId)}
+    ${lastValues}`;
   return { title: "History", view };
 }

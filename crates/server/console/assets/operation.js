@@ -94,9 +94,16 @@ export async function operationScreen({ id }) {
 const withRollback = (update) =>
   update.StateMessage === "undone" ? { ...update, State: "RolledBack", StateMessage: undefined } : update;
 
+/** A resource with its stack, linked to its history, which outlives it. A target has neither. @param {Update} update */
+function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: label }) {
+  if (stack.startsWith("$")) return html`<span class="name">${clean(label)}</span><div class="quiet">${clean(type)}</div>`;
+  return html`<a class="name" href=${href("history", { stack, resource: `${stack}/${type}/${label}` })}>${clean(label)}</a>
+    <div class="quiet">${clean(`${type} · in stack ${stack}`)}</div>`;
+}
+
 /** @param {Update} update */
 const updateRow = (update) => [
-  html`<span class="name">${clean(update.ResourceLabel)}</span><div class="quiet">${clean(update.ResourceType)}</div>
+  html`${resourceView(update)}
     ${update.ErrorMessage ? html`<div class="text error">${prose(update.ErrorMessage)}</div>` : nothing}
     ${update.StateMessage ? html`<div class="text quiet">${prose(update.StateMessage)}</div>` : nothing}`,
   actionBadge(update.Operation),

@@ -5,6 +5,7 @@ import { messageOf } from "./api.js";
 import { clean, date, number, relative, words } from "./format.js";
 import { here, navigate, param, to } from "./location.js";
 import { byDanger, styleOf } from "./plan_model.js";
+import { pauseTaps } from "./taps.js";
 
 /** @import { Place, Visit } from "./types.js" */
 
@@ -190,6 +191,7 @@ export class Action {
       this.error = messageOf(error);
     }
     this.busy = false;
+    pauseTaps();
     this.visit.redraw();
   }
 

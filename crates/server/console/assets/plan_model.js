@@ -41,7 +41,7 @@ export const ACTIONS = {
   setting: { symbol: "~", verb: "configure", tone: "grey" },
 };
 const REMOVALS = ["delete", "forget", "replace-cleanup", "replace-retained"];
-const MODULE_TYPE = "TERRAFORM::Module::Call";
+export const MODULE_TYPE = "TERRAFORM::Module::Call";
 const ORDER = Object.keys(ACTIONS);
 
 /** @param {string} action */

@@ -1,8 +1,8 @@
 // The search for resources, and one resource with the origin of each property.
 
 import { html, nothing } from "./vendor/lit-html.js";
-import { getInProject, ifVisible } from "./api.js";
-import { driftCard } from "./drift.js";
+import { getInProject, ifVisible, route } from "./api.js";
+import { driftCard, synchronize } from "./drift.js";
 import { clean, plural } from "./format.js";
 import { href, offset, param, to } from "./location.js";
 import {
@@ -29,7 +29,7 @@ import {
 import { loadChoices, loadStackNames } from "./stacks.js";
 import { DRIFT_LEGEND, members, value } from "./values.js";
 
-/** @import { Blame, BlamedProperty, Drift, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
+/** @import { Blame, BlamedProperty, Drift, Graph, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
 
 /** @param {Drift} drift */
 const driftBadge = (drift) => badge("orange", drift.status === "gone" ? "Drifted: gone" : "Drifted");
@@ -127,6 +127,32 @@ function objectTable(blame) {
   return rows.length ? html`<h2>Objects</h2>${table("Objects", ["Address", "Last changed by"], rows)}` : nothing;
 }
 
+/** Links to the resources that a resource uses, and to those that use it. @param {StateEntry} entry @returns {Promise<[string, unknown][]>} */
+async function loadNeighbours({ stack, address }) {
+  /** @type {Graph | undefined} */
+  const graph = await ifVisible(getInProject(route`stacks/${stack}/graph`, { around: address }));
+  if (!graph) return [];
+  const links = (/** @type {"from" | "to"} */ own, /** @type {"from" | "to"} */ other) => {
+    const ids = new Set(graph.edges.filter((edge) => edge[own] === address).map((edge) => edge[other]));
+    const nodes = graph.nodes.filter((node) => ids.has(node.id));
+    const name = (/** @type {typeof nodes[0]} */ node) => (node.stack === stack ? node.logical_id : `${node.stack}/${node.logical_id}`);
+    const all = nodes.map((node, at) => html`${at ? ", " : ""}<a href=${to.resource(node.id)}>${clean(name(node))}</a>`);
+    return all.length ? all : none;
+  };
+  return [
+    ["Uses", links("from", "to")],
+    ["Used by", links("to", "from")],
+    ["Only in the graph", graph.omitted && plural(graph.omitted, "more resource")],
+  ];
+}
+
+/** Without its entry, the page cannot know that an object is gone. @param {Blame} blame @param {StateEntry} [entry] */
+function noDriftNotice({ drift, live, synced_at: at }, entry) {
+  if (drift) return nothing;
+  if (live) return notice("green", "No drift", "The live object is as it was applied.");
+  return at && entry ? notice("green", "No drift", html`The live object was as applied when it was checked ${ago(at)}.`) : nothing;
+}
+
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function resourceScreen(visit) {
   const address = param("address");
@@ -138,7 +164,15 @@ export async function resourceScreen(visit) {
   // The address of a call's object has the call's type. The graph has only whole resources.
   const isObject = entry !== undefined && !entry.address.startsWith(`${stack}/${entry.type}/`);
   const action = new Action(visit);
-  const check = () => action.run(async () => (blame = await getInProject("blame", { address, live: true })));
+  const neighbours = entry && !isObject ? await loadNeighbours(entry) : [];
+  const check = () =>
+    action.run(async () => {
+      // A sync stores its result. If it is not permitted or reads nothing, a live read gives the result or the reason.
+      const sync = await ifVisible(synchronize({ stack, label: isObject ? title.split("/")[0] : title }));
+      const latest = await getInProject("blame", { address, live: !sync?.checked });
+      if (entry && !latest.live) latest.drift ??= await loadDrift(entry);
+      blame = latest;
+    });
   const actions = () => html`
     <a class="button" href=${href("graph", isObject ? { stack } : { stack, around: blame.address })}>Graph</a>
     <a class="button" href=${href("history", { resource: blame.address })}>History</a>
@@ -146,7 +180,7 @@ export async function resourceScreen(visit) {
   const view = () => html`
     ${heading(clean(title), { parent: ["Resources", href("resources", { stack })], beside: blame.drift && blame.drift.status !== "unreadable" ? driftBadge(blame.drift) : nothing, about: clean(entry?.type ?? ""), actions: actions() })}
     ${action.failure()}
-    <div role="status">${blame.live && !blame.drift ? notice("green", "No drift", "The live object is as it was applied.") : nothing}</div>
+    <div role="status">${noDriftNotice(blame, entry)}</div>
     <div class="card padded across">
       ${facts([
         ["Stack", stackLinks([stack])],
@@ -154,6 +188,7 @@ export async function resourceScreen(visit) {
         ["Native id", entry?.id && html`<code>${clean(entry.id)}</code>`],
         ["Last step", entry && status(entry.status)],
         ["Deletion policy", entry?.deletion_policy],
+        ...neighbours,
       ])}
     </div>
     ${blame.drift ? html`<div class="section-title"><h2>Drift</h2>${DRIFT_LEGEND}</div>${driftCard(blame.drift)}` : nothing}

@@ -2,6 +2,7 @@
 
 import { html, nothing } from "./vendor/lit-html.js";
 import { get, getInProject, ifVisible, post, route, session } from "./api.js";
+import { command, loadSources } from "./commands.js";
 import { confirmationOf, destructionView, lossSummary } from "./destruction.js";
 import { confirmed } from "./dialog.js";
 import { clean, number, plural, words } from "./format.js";
@@ -29,12 +30,15 @@ import {
 } from "./parts.js";
 import { PlanView } from "./plan.js";
 import { loadStackNames } from "./stacks.js";
+import { pauseTaps } from "./taps.js";
 
 /** @import { Page, Review, Screen, StackName, Visit } from "./types.js" */
 
 const STATUSES = ["", "pending", "approved", "applied", "rejected", "outdated"];
 /** The most reviews of one status on a stack's page. */
 const WAITING = 10;
+/** The shortest time between two reads of an open review. */
+const POLL_MILLISECONDS = 2000;
 /** The state of an applied review, by the outcome of its operation. @type {Record<string, string>} */
 const OUTCOMES = { running: "applying", succeeded: "applied", failed: "apply failed", cancelled: "apply canceled" };
 
@@ -47,8 +51,8 @@ const approvalCount = ({ status: state, approvals = [], approvals_required: requ
   state === "pending" && required > 1 ? `${number(approvals.length)} of ${plural(required, "approval")}` : "";
 
 /** @param {Review} review */
-const titleOf = ({ message, command, stacks }) =>
-  clean(message || `${command === "review lift" ? "Relax the approval of" : words(command)} ${stacks.join(", ")}`);
+const titleOf = ({ message, command: verb, stacks }) =>
+  clean(message || `${verb === "review lift" ? "Relax the approval of" : words(verb)} ${stacks.join(", ")}`);
 
 /** The key of its source, unless its pull request says that better. @param {Review} review */
 const sourceOf = (review) => (review.pull_request_url ? "" : (review.source ?? ""));
@@ -106,7 +110,7 @@ export async function reviewsScreen() {
     ${
       page.data.length
         ? reviewTable(page.data)
-        : empty(`No ${chosen} reviews`, prose("Submit a plan with `formwork plan --submit`."))
+        : empty(`No ${chosen} reviews`, html`Submit a plan with ${command(["plan", "--submit"])}.`)
     }
     ${pager(page)}`;
   return { title: "Reviews", view };
@@ -143,8 +147,8 @@ function problemOf(review) {
   return review.outcome === "cancelled" ? notice("orange", "The apply was canceled", advice) : nothing;
 }
 
-/** The notice of a review whose plan leaves formae out. @param {Review} review */
-function waitingOf({ waiting = [], answer, status: state }) {
+/** The notice of a review whose plan leaves formae out. @param {Review} review @param {string} [source] */
+function waitingOf({ waiting = [], answer, status: state, environment }, source) {
   if (waiting.length === 0) return nothing;
   /** @param {string} file */
   const line = (file) => {
@@ -154,10 +158,23 @@ function waitingOf({ waiting = [], answer, status: state }) {
     );
     return html`<div>${prose(`\`${file}\` waits${names.length ? ` for ${names.join(", ")}` : ""}.`)}</div>`;
   };
-  const all = answer?.plan.waiting?.every((it) => it.chart) && !answer.plan.parts?.length ? "" : " --all";
-  const advice = `${state === "applied" ? "Run" : "Once it is applied, run"} \`formwork plan${all} --submit\` for the rest.`;
-  return notice("orange", "This review does not cover every stack", html`${waiting.map(line)}<div>${prose(advice)}</div>`);
+  const advice = html`${state === "applied" ? "Run" : "Once it is applied, run"} ${command(["plan", source, "--submit"], environment)} for the rest.`;
+  return notice("orange", "This review does not cover every stack", html`${waiting.map(line)}<div>${advice}</div>`);
 }
+
+/** The argument that names a review's source in a command, if its page suggests one. @param {Review} review */
+async function loadSource({ answer, stacks, needs_source: needsSource, waiting }) {
+  if (!needsSource && !waiting?.length) return undefined;
+  if (answer?.plan.parts?.length || answer?.plan.waiting?.some((it) => !it.chart)) return "--all";
+  const sources = await loadSources();
+  return stacks.map((stack) => sources.get(stack)?.source_file).find(Boolean);
+}
+
+/** Whether a review may still change. @param {Review} review */
+const isOpen = (review) => ["pending", "approved", "applying"].includes(stateOf(review));
+
+/** The facts that decide which buttons a review has, and where. @param {Review} review */
+const stageOf = (review) => [stateOf(review), review.needs_source, review.approvals?.length].join();
 
 /** @param {Visit} visit @returns {Promise<Screen>} */
 export async function reviewScreen(visit) {
@@ -170,6 +187,28 @@ export async function reviewScreen(visit) {
   const plan = review.answer && (await PlanView.load(review.answer));
   const losses = plan?.model.destroyed ?? [];
   const action = new Action(visit);
+  let source = await loadSource(review);
+
+  /** Follows what others do to the review, at a pace that leaves the server time for its work. */
+  async function poll() {
+    if (visit.signal.aborted || !isOpen(review)) return;
+    const [started, shown] = [performance.now(), review];
+    try {
+      const latest = document.hidden ? shown : await get(path);
+      source ??= await loadSource(latest);
+      // The response to a decision is newer than a read that began before it.
+      if (review === shown && !action.busy && !visit.signal.aborted) {
+        if (latest.plan_hash !== hash) return location.reload();
+        if (stageOf(latest) !== stageOf(shown)) pauseTaps();
+        review = latest;
+        visit.redraw();
+      }
+    } catch {
+      // The next read tries again.
+    }
+    setTimeout(poll, Math.max(POLL_MILLISECONDS, 10 * (performance.now() - started)));
+  }
+  setTimeout(poll, POLL_MILLISECONDS);
 
   /** Sends a decision. A refusal may have changed the review's status. @param {string} verb @param {object} [body] */
   async function send(verb, body) {
@@ -221,9 +260,10 @@ export async function reviewScreen(visit) {
         </form>`;
     }
     if (review.status === "approved" && review.needs_source) {
-      const how = review.is_for_merge ? "The merge applies them." : `Update the source, and run \`formwork apply --review ${review.id}\`.`;
+      const line = command(["apply", source, "--review", review.id], review.environment);
+      const how = review.is_for_merge ? "The merge applies them." : html`Update the source, and run ${line}.`;
       return html`
-        <p>${prose(`The stack was applied since, and the approval holds for the same changes. ${how}`)}</p>
+        <p>The stack was applied since, and the approval holds for the same changes. ${how}</p>
         <form class="buttons" @submit=${decide}>${reject}</form>`;
     }
     if (review.status === "approved") {
@@ -241,7 +281,7 @@ export async function reviewScreen(visit) {
   const view = () => html`
     ${heading(titleOf(review), { parent: ["Reviews", href("reviews")], beside: status(stateOf(review)) })}
     <p class="text quiet">By ${authorOf(review)}${review.pull_request_url ? html` in ${pullRequestLink(review)}` : nothing}</p>
-    ${problemOf(review)}${waitingOf(review)}
+    ${problemOf(review)}${waitingOf(review, source)}
     ${review.notes?.map((note) => notice("orange", "Note for approvers", prose(note)))}
     <div class="columns review">
       <div class="flow">${plan ? plan.view() : empty("The plan is not available")}</div>

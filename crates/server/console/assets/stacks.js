@@ -2,10 +2,11 @@
 
 import { html, nothing } from "./vendor/lit-html.js";
 import { ApiError, get, getInProject, ifVisible, route } from "./api.js";
+import { command, loadSources } from "./commands.js";
 import { clean, number, plural } from "./format.js";
 import { commandTable } from "./history.js";
 import { href, offset, param, to } from "./location.js";
-import { PAGE, ago, badge, choice, empty, facts, field, filters, heading, none, pager, prose, status, table } from "./parts.js";
+import { PAGE, ago, badge, choice, empty, facts, field, filters, heading, none, pager, status, table } from "./parts.js";
 import { waitingReviews } from "./reviews.js";
 import { members } from "./values.js";
 
@@ -94,7 +95,7 @@ export async function stacksScreen() {
     choice("Status", "status", STATUSES),
   ];
   const columns = ["Stack", "Environment", "Size", "Last operation", "Drift", "Expires"];
-  const advice = "Create one with `formwork apply`, or ask an admin for permission to see one.";
+  const advice = html`Create one with ${command(["apply"])}, or ask an admin for permission to see one.`;
   const view = () => html`
     ${heading("Stacks")}
     <div class="figures">
@@ -102,7 +103,7 @@ export async function stacksScreen() {
       ${figure("Pending reviews", pending?.total ?? 0, href("reviews", { status: "pending" }), "blue")}
     </div>
     ${total > 1 || isFiltered ? filters(fields) : nothing}
-    ${stacks.length ? table("Stacks", columns, stacks.map(stackRow)) : empty("No stacks", isFiltered ? "None matches." : prose(advice))}
+    ${stacks.length ? table("Stacks", columns, stacks.map(stackRow)) : empty("No stacks", isFiltered ? "None matches." : advice)}
     ${pager({ total, offset: offset(), limit: PAGE })}`;
   return { title: "Stacks", view };
 }
@@ -111,7 +112,7 @@ export async function stacksScreen() {
 async function loadOutputs({ name, formation_id }) {
   if (formation_id)
     return { stack: name, outputs: (await ifVisible(get(route`formations/${formation_id}`)))?.outputs ?? {} };
-  return (await ifVisible(getInProject("outputs")))?.find((/** @type {Outputs} */ it) => it.stack === name);
+  return (await loadSources()).get(name);
 }
 
 /** @param {Visit} visit @returns {Promise<Screen>} */

@@ -29,7 +29,10 @@
  *   last_operation?: {id: string, command: string, state: string, started_at: string}}} Stack
  */
 /** @typedef {{name: string, formation_id?: string, may_plan: boolean}} StackName */
-/** @typedef {{stack: string, outputs: Record<string, Json>, unavailable?: string[], secret?: string[], source_file?: string}} Outputs */
+/**
+ * @typedef {{stack: string, outputs: Record<string, Json>, unavailable?: string[], secret?: string[], source_file?: string,
+ *   source_environment?: string}} Outputs
+ */
 /**
  * @typedef {{logical_id: string, resource_type: string, status: string, reason?: string, place?: Place,
  *   changes?: {path: string, was?: Json, is?: Json}[], changed_after?: string, first_seen_at?: string}} Drift
@@ -42,7 +45,7 @@
  * @typedef {{id: string, stack?: string, logical_id: string, resource_type: string, drift?: string, failed?: boolean,
  *   failedIn?: string}} GraphNode The console sets `failedIn`, to the operation that failed to create the resource.
  */
-/** @typedef {{nodes: GraphNode[], edges: {from: string, to: string}[]}} Graph */
+/** @typedef {{nodes: GraphNode[], edges: {from: string, to: string}[], omitted?: number}} Graph */
 
 /**
  * @typedef {{name: string, before?: Json, after?: Json, partial_texts?: Record<string, Json[]>,
@@ -108,13 +111,13 @@
 /** @typedef {Place & {path: string, value: Json, operation_id?: string, before?: Json, reverted_drift: boolean}} BlamedProperty */
 /**
  * @typedef {{address: string, properties: BlamedProperty[], operations: BlamedOperation[], drift?: Drift, live: boolean,
- *   objects?: (Place & {address: string, operation_id?: string})[]}} Blame
+ *   synced_at?: string, objects?: (Place & {address: string, operation_id?: string})[]}} Blame
  */
 
 /** @typedef {{id: string, agent_id: string, trace_id?: string, status: string, stop_reason?: string, input?: Json, created_at: string}} Generation */
 /**
  * @typedef {{id: string, agent_id: string, status: string, reasoning?: string, expires_at: string, generation_id?: string,
- *   proposed_action: {tool_name: string, arguments: Json}}} Approval
+ *   follow_up_generation_id?: string, proposed_action: {tool_name: string, arguments: Json}}} Approval
  */
 /**
  * @typedef {{model?: string, text?: string, tool_calls?: {id: string, tool_name: string, args: Json}[],

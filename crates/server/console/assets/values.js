@@ -4,6 +4,7 @@ import { html, nothing, render } from "./vendor/lit-html.js";
 import { clean, plural } from "./format.js";
 import { encoded, name } from "./literal.js";
 import { badge, place, prose } from "./parts.js";
+import { MODULE_TYPE } from "./plan_model.js";
 import { changedLines, valueLines } from "./value_diff.js";
 
 /** @import { Drift, Json } from "./types.js" */
@@ -61,16 +62,20 @@ export function rows(all) {
 export const members = (object) =>
   rows(Object.keys(object).map((it) => ({ name: name(it), lines: valueLines(encoded(object[it])), forces: "" })));
 
-const driftRow = (/** @type {{path: string, was?: Json, is?: Json}} */ it) => ({
-  name: it.path.slice(1),
+/** A JSON pointer for people. In a Terraform root it begins with the object's address. @param {string} path @param {string} type */
+const driftName = (path, type) =>
+  (type === MODULE_TYPE ? path.replace(/^\/resources/, "") : path).slice(1).replaceAll("~1", "/").replaceAll("~0", "~");
+
+const driftRow = (/** @type {{path: string, was?: Json, is?: Json}} */ it, /** @type {string} */ type) => ({
+  name: driftName(it.path, type),
   lines: changedLines(encoded(it.was), encoded(it.is)),
   forces: "",
 });
 
 /** The applied and the live values of a resource. @param {Drift} drift */
-export function driftValues({ status, reason, changes = [] }) {
+export function driftValues({ status, reason, resource_type: type, changes = [] }) {
   const note = status === "gone" ? "The object no longer exists." : reason;
-  return html`${note ? html`<p class="cause">${prose(note)}</p>` : nothing}${rows(changes.map(driftRow))}`;
+  return html`${note ? html`<p class="cause">${prose(note)}</p>` : nothing}${rows(changes.map((it) => driftRow(it, type)))}`;
 }
 
 export const DRIFT_LEGEND = html`<span class="legend"><del class="line">applied</del><ins class="line">live</ins></span>`;

@@ -54,7 +54,7 @@ export class Browser {
   /** A page without cookies. */
   async newPage() {
     assert.ok(this.chromium);
-    const page = await this.chromium.newPage({ viewport: { width: 1280, height: 800 }, locale: "en-GB" });
+    const page = await this.chromium.newPage({ viewport: { width: 1280, height: 800 }, locale: "en-GB", hasTouch: true });
     page.setDefaultTimeout(60_000);
     page.on("pageerror", (error) => this.problems.push(`${page.url()}: ${error.stack}`));
     page.on("console", (it) => it.text().includes("Content Security Policy") && this.problems.push(it.text()));
@@ -117,6 +117,20 @@ export class Browser {
       await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth),
       `${name} is wider than the window`,
     );
+  }
+
+  /** Does something at the size of a phone. @param {Page} page @param {() => Promise<void>} work */
+  async onPhone(page, work) {
+    const size = page.viewportSize();
+    assert.ok(size);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await work().finally(() => page.setViewportSize(size));
+  }
+
+  /** Inspects a screen at the widths of a desktop and of a phone. @param {Page} page @param {string} name */
+  async inspectBoth(page, name) {
+    await this.inspect(page, name);
+    await this.onPhone(page, () => this.inspect(page, `${name}-phone`));
   }
 
   async checkResponses() {

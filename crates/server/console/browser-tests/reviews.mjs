@@ -86,6 +86,9 @@ export const TESTS = {
       await button(page, "Apply").waitFor();
     }
     const other = await browser.open("ada", `reviews/${second}`);
+    // Neither page learns of the apply before its button is pressed.
+    const reads = /\/api\/v1\/reviews\/[^/]+$/;
+    for (const open of [page, other]) await open.route(reads, (read) => read.abort());
     await world.run(["review", "apply", first]);
     await button(page, "Apply").click();
     await page
@@ -93,6 +96,7 @@ export const TESTS = {
       .getByText(/applied/)
       .waitFor();
     await button(other, "Apply").click();
+    for (const open of [page, other]) await open.unroute(reads);
     await sees(other, "This review is outdated");
     assert.equal(await button(other, "Apply").count(), 0);
     await browser.inspect(other, "review-outdated");

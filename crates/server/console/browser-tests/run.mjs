@@ -1,8 +1,9 @@
 // Tests the console in Chromium, against a real server on loopback. `cargo xtask test --suite console` supplies the paths.
 //
-// Usage: node run.mjs --binary FORMWORK --packages DIR [--chromium PATH] [--only TEXT] [--scale] [--screenshots DIR]
+// Usage: node run.mjs --binary FORMWORK --packages DIR --terraform DIR [--chromium PATH] [--only TEXT] [--scale] [--screenshots DIR]
 //
 // --packages     the directory whose node_modules has playwright-core and axe-core
+// --terraform    the directory with bin/tofu, and with a mirror of providers in plugins
 // --only         runs the tests whose names contain this
 // --scale        measures each screen with 10,000 resources, instead of the other tests
 // --screenshots  saves every screen, light and dark
@@ -12,6 +13,7 @@ import { parseArgs } from "node:util";
 import { TESTS as APPROVALS } from "./approvals.mjs";
 import { Browser } from "./browser.mjs";
 import { TESTS as GRAPH } from "./graph.mjs";
+import { TESTS as OUTCOMES } from "./outcomes.mjs";
 import { TESTS as PLANS } from "./plans.mjs";
 import { TESTS as PROGRESS } from "./progress.mjs";
 import { TESTS as REVIEWS } from "./reviews.mjs";
@@ -23,18 +25,19 @@ const { values: options } = parseArgs({
   options: {
     binary: { type: "string" },
     packages: { type: "string" },
+    terraform: { type: "string" },
     chromium: { type: "string", default: "/usr/bin/chromium" },
     only: { type: "string", default: "" },
     scale: { type: "boolean" },
     screenshots: { type: "string" },
   },
 });
-if (!options.binary || !options.packages) throw new Error("Pass --binary and --packages");
-const all = Object.entries(options.scale ? SCALE : { ...REVIEWS, ...APPROVALS, ...PLANS, ...PROGRESS, ...SCREENS, ...GRAPH });
+if (!options.binary || !options.packages || !options.terraform) throw new Error("Pass --binary, --packages and --terraform");
+const all = Object.entries(options.scale ? SCALE : { ...REVIEWS, ...APPROVALS, ...PLANS, ...PROGRESS, ...SCREENS, ...GRAPH, ...OUTCOMES });
 const tests = all.filter(([name]) => name.includes(options.only));
 if (tests.length === 0) throw new Error(`No test's name contains "${options.only}"`);
 
-const world = new World(options.binary);
+const world = new World(options.binary, options.terraform);
 const browser = new Browser(world, options.packages, options.screenshots);
 process.on("exit", () => world.remove());
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));

@@ -157,6 +157,15 @@ export const TESTS = {
     await follow(page, "Refund 40 euros");
     for (const text of [MARKUP, "refunded = true", "824 in, 76 out", "2 steps"]) await sees(page, text);
     await browser.inspect(page, "generation");
+
+    const [approved] = (await world.api("approvals?status=approved")).data;
+    await browser.open("bob", `generations/${approved.generation_id}`);
+    assert.equal(await page.locator(".call .status").innerText(), "Approved");
+    assert.doesNotMatch(await page.locator("main").innerText(), /pending.approval/i);
+    await browser.inspectBoth(page, "generation-approved");
+
+    await browser.open("bob", `agents?agent=${agent}&status=failed`);
+    await world.paste(await page.locator("code.command").innerText(), { confirms: false });
   },
 
   async "the tenant is part of the URL, and an ended login leads to the sign-in page"(world, browser) {

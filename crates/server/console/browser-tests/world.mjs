@@ -7,6 +7,7 @@ import net from "node:net";
 import os from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { Mock } from "./mock.mjs";
 
 /** @typedef {Record<string, (world: World, browser: import("./browser.mjs").Browser) => Promise<void>>} Tests */
@@ -45,12 +46,14 @@ export class World {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   server;
 
-  /** @param {string} binary */
-  constructor(binary) {
+  /** @param {string} binary @param {string} terraform The directory of OpenTofu and its providers. */
+  constructor(binary, terraform) {
     this.binary = path.resolve(binary);
+    const mirror = `filesystem_mirror { path = "${path.resolve(terraform, "plugins")}" }`;
+    fs.writeFileSync(this.path(".terraformrc"), `disable_checkpoint = true\nprovider_installation {\n${mirror}\n}\n`);
     /** @type {NodeJS.ProcessEnv} */
     this.environment = {
-      PATH: process.env.PATH,
+      PATH: [path.dirname(this.binary), path.resolve(terraform, "bin"), process.env.PATH].join(path.delimiter),
       HOME: this.path("."),
       FORMWORK_DATA_DIR: this.path("data"),
       FORMWORK_CONSOLE_DIR: process.env.FORMWORK_CONSOLE_DIR && path.resolve(process.env.FORMWORK_CONSOLE_DIR),
@@ -142,6 +145,12 @@ export class World {
     });
     assert.equal(failed, fails, `formwork ${words.join(" ")}\n${stdout.slice(-2000)}${stderr.slice(-2000)}`);
     return { stdout, stderr };
+  }
+
+  /** Runs a line in a shell, which must succeed. `--yes` stands for the user's answer to its question. @param {string} line */
+  async paste(line, { in: directory = "project", confirms = true } = {}) {
+    const options = { env: this.environment, cwd: this.path(directory) };
+    await promisify(execFile)("/bin/sh", ["-c", `${line}${confirms ? " --yes" : ""} </dev/null`], options);
   }
 
   /** A GET, or with a body a POST, which must succeed. @param {string} route @param {object} [body] @returns {Promise<any>} */

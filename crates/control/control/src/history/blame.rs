@@ -17,7 +17,7 @@ use formwork_commands::template::Formations;
 use formwork_commands::template::view::load_formation;
 use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
-    ProjectId, Row, StepId, Stored, mask, same, target_stack,
+    ProjectId, Row, StepId, Stored, Timestamp, mask, same, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Purpose};
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift, describe_drift, recorded_drift};
@@ -60,6 +60,8 @@ pub struct Blame {
     pub drift: Option<ResourceDrift>,
     /// Whether the object was read for this request.
     pub is_live: bool,
+    /// When a sync last read the object, if the caller may plan the stack.
+    pub synced_at: Option<Timestamp>,
     /// The addresses of a group's objects, each with its last change, if the caller may plan the stack.
     pub objects: Vec<(String, Option<PropertySource>)>,
 }
@@ -195,6 +197,8 @@ impl History {
                 named.push((record, provenance));
             }
             let is_live = query.live && effect.is_some();
+            let observed = row.current.as_ref().and_then(|object| object.observed.as_ref());
+            let synced_at = observed.filter(|_| effect.is_some()).map(|(_, at)| *at);
             let mut drift = match effect {
                 Some(effect) if query.live => {
                     self.live_drift(principal, &project, effect, row, &rows).await?
@@ -212,7 +216,7 @@ impl History {
             if let Some(address) = inner_address {
                 drift = drift.and_then(|whole| whole.of_object(address));
             }
-            Ok(Blame { resource, properties, operations: named, drift, is_live, objects })
+            Ok(Blame { resource, properties, operations: named, drift, is_live, synced_at, objects })
         })
     }
 

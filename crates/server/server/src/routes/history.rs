@@ -99,6 +99,7 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
     let mut answer = wire::Blame::default();
     answer.address = found.resource.address;
     answer.live = found.is_live;
+    answer.synced_at = found.synced_at.map(Into::into);
     answer.drift = found.drift.map(super::drift::resource);
     for property in found.properties {
         let mut view = wire::BlamedProperty::default();

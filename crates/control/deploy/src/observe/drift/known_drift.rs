@@ -7,6 +7,7 @@ use formwork_services::records::damaged::to_replace;
 use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The drift of one object. It holds until a sync finds none, or an operation changes the row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -15,6 +16,9 @@ struct DriftFinding {
     native_id: NativeId,
     is_gone: bool,
     since: Timestamp,
+    /// For a group, the addresses of the objects that differ. Only its plugin can say which differences count.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    objects: Vec<Arc<str>>,
 }
 
 impl DriftFinding {
@@ -31,6 +35,16 @@ pub enum Seen {
     AsApplied,
     Changed,
     Gone,
+}
+
+/// One read of a sync.
+#[derive(Clone, Debug)]
+pub struct Reading {
+    /// The generation of the row when it was read.
+    pub generation: Generation,
+    pub seen: Seen,
+    /// For a group, the addresses of the objects that differ.
+    pub objects: Vec<Arc<str>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -105,6 +119,12 @@ impl KnownDrift {
             .map(|finding| finding.since)
     }
 
+    /// The addresses of a group's objects that differed at the last sync.
+    pub fn drifted_objects(&self, row: &Row) -> &[Arc<str>] {
+        let finding = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
+        finding.map_or(&[], |finding| &finding.objects)
+    }
+
     /// Whether there is neither a finding nor damage.
     pub fn is_empty(&self) -> bool {
         self.findings.is_empty() && self.behind.is_none() && !self.is_damaged
@@ -116,13 +136,12 @@ impl KnownDrift {
     }
 
     /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are
-    /// all of the stack's, and `seen` has the generation at which each object was read. The write fails if the record
-    /// has changed.
+    /// all of the stack's. The write fails if the record has changed.
     pub fn updated<'r>(
         self,
         project: &ProjectId,
         rows: &'r [Row],
-        seen: &BTreeMap<RowId, (Generation, Seen)>,
+        seen: &BTreeMap<RowId, Reading>,
         behind: Option<String>,
         now: Timestamp,
     ) -> Option<(ObjectWrite, Vec<(&'r Row, Seen)>)> {
@@ -131,8 +150,8 @@ impl KnownDrift {
         for row in rows {
             let Some(object) = &row.current else { continue };
             let known = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
-            let seen = seen.get(&row.id).filter(|(generation, _)| *generation == row.generation);
-            let finding = match (seen.map(|(_, seen)| *seen), known) {
+            let reading = seen.get(&row.id).filter(|reading| reading.generation == row.generation);
+            let mut finding = match (reading.map(|reading| reading.seen), known) {
                 (Some(Seen::AsApplied), _) | (None, None) => continue,
                 // The object was not read, or has the same kind of drift as before: keep the finding and its time.
                 (seen, Some(known)) if seen.is_none_or(|result| (result == Seen::Gone) == known.is_gone) => {
@@ -142,9 +161,18 @@ impl KnownDrift {
                     new.extend(seen.map(|seen| (row, seen)));
                     let native_id = object.native_id.clone();
                     let is_gone = seen == Some(Seen::Gone);
-                    DriftFinding { generation: row.generation, native_id, is_gone, since: now }
+                    DriftFinding {
+                        generation: row.generation,
+                        native_id,
+                        is_gone,
+                        since: now,
+                        objects: Vec::new(),
+                    }
                 }
             };
+            if let Some(reading) = reading {
+                finding.objects.clone_from(&reading.objects);
+            }
             findings.insert(row.id.clone(), finding);
         }
         if findings == self.findings && behind == self.behind && !self.is_damaged {

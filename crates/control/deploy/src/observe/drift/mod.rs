@@ -77,6 +77,14 @@ impl ResourceDrift {
         Some(drift)
     }
 
+    /// The addresses of a group's objects that differ.
+    pub fn object_addresses(&self) -> Vec<Arc<str>> {
+        let DriftFound::Changed(changes) = &self.found else { return Vec::new() };
+        let addresses = changes.iter().filter_map(|change| inner_path(&change.path));
+        let distinct: std::collections::BTreeSet<&str> = addresses.map(|(address, _)| address).collect();
+        distinct.into_iter().map(Arc::from).collect()
+    }
+
     /// Whether its live values have room for a secret.
     pub fn may_have_secret(&self) -> bool {
         let DriftFound::Changed(changes) = &self.found else { return false };
@@ -263,8 +271,12 @@ pub fn synced_drift(
     }
     let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
     if services.catalog.is_group(&object.type_name) {
-        // Only its plugin can say which of the differences count.
-        let drift = describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])?;
+        let objects = known.drifted_objects(row);
+        let found = object
+            .observed
+            .as_ref()
+            .and_then(|(seen, _)| changed_since_applied(services, row, seen, objects));
+        let drift = describe_drift(services, row, found.unwrap_or(DriftFound::Changed(Vec::new())), &[])?;
         return Some(ResourceDrift { changed_after: None, ..drift });
     }
     recorded_drift(services, row)
