@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::naming::DEPENDS_ON_KEY;
 use crate::object::Object;
 use crate::schema::{AttributeKind, Block, Type};
-use crate::type_facts::ExistenceProbe;
+use crate::type_facts::{ExistenceProbe, FACTS};
 use crate::value::Value;
 use crate::value::changes::{Change, changes, same};
 use crate::value::paths::{SecretPatterns, is_write_only};
@@ -153,7 +153,14 @@ async fn plan_or_replace(
     guess: Option<&Type>,
 ) -> Result<(Planned, Vec<Path>), Failure> {
     let mut planned = plan(session, prior, declared, guess).await?;
-    let replace_paths = without_id(std::mem::take(&mut planned.replace_paths), &declared.config);
+    let mut replace_paths = without_id(std::mem::take(&mut planned.replace_paths), &declared.config);
+    if replace_paths.is_empty()
+        && !prior.state.is_null()
+        && let Some(replacing) = FACTS.replacing_values.for_type(&session.kind.name)
+    {
+        let unknown = replacing.attributes.iter().filter(|name| !planned.config.get(name).is_known());
+        replace_paths.extend(unknown.map(|name| Path::of([name.as_str()])));
+    }
     if !replace_paths.is_empty() {
         planned = plan(session, &Object::default(), declared, guess).await?;
     }

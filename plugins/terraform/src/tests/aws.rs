@@ -21,6 +21,7 @@ async fn aws_on_an_emulator() {
     );
     the_deepest_schema_loads(&rig).await;
     the_provider_decides_what_replaces(&rig).await;
+    an_unknown_secret_replaces_its_version(&rig).await;
     an_ignored_digest_replaces_nothing(&rig).await;
     an_import_declares_no_digest_and_no_generated_name(&rig).await;
     an_import_keeps_the_version_of_a_write_only_value(&rig).await;
@@ -52,6 +53,16 @@ async fn an_import_by_id_keeps_routes_and_plans_no_change_of_a_secret(rig: &Rig)
 async fn the_deepest_schema_loads(rig: &Rig) {
     let opinion = rig.ask("TF::Wafv2::WebAclRule", None, &json!({}), &[]).await.expect("an opinion");
     assert!(opinion.problems.iter().any(|problem| problem.message == "is required"));
+}
+
+async fn an_unknown_secret_replaces_its_version(rig: &Rig) {
+    const VERSION: &str = "TF::Secretsmanager::SecretVersion";
+    let secret = rig.create("TF::Secretsmanager::Secret", &json!({"name": "login"})).await;
+    let declared = |value: Json| json!({"secret_id": secret.properties["id"], "secret_string": value});
+    let row = rig.create(VERSION, &declared("the first login".into())).await;
+    let unknown = [Path::of(["secret_string"])];
+    let opinion = rig.ask(VERSION, Some(&row), &declared(Json::Null), &unknown).await.expect("an opinion");
+    assert_eq!(opinion.replace_paths, unknown);
 }
 
 /// The provider stores a digest of `user_data`, and would digest that again.

@@ -43,6 +43,8 @@ pub(crate) struct TypeFacts {
     survivors: Section<hints::Survivors>,
     /// The types that hold only a secret, so that a rotation may replace them.
     secret_holders: Section<hints::SecretHolder>,
+    /// The attributes whose change replaces the object, although the provider plans an update while they are unknown.
+    pub(crate) replacing_values: Section<Attributes>,
     /// The other types that store a secret for clients, and so get a rotated one last.
     secret_stores: Section,
     /// The types whose objects have nothing but their arguments.

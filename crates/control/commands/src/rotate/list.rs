@@ -126,7 +126,9 @@ impl Formae {
             listed.users.push(GeneratorUser {
                 stack: name_of_stack(&self.services, &user.stack).await?,
                 label: user.label.to_string(),
-                has_older_value: user.current.is_none() || behind.contains_key(&user.id),
+                // A text can also be behind in its other parts. Before the first rotation, that is the only way.
+                has_older_value: listed.generation > 1
+                    && (user.current.is_none() || behind.contains_key(&user.id)),
                 type_name: user.type_name,
             });
         }

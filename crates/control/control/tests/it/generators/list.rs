@@ -23,6 +23,23 @@ async fn it_has_the_rotations_and_the_users_that_one_has_not_reached() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_user_has_an_older_value_before_the_first_rotation() {
+    let (world, _) = world_with_store().await;
+    world.provider.next(
+        Operation::Create,
+        "url",
+        How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
+    );
+    let request = world.request(with_generator(&json!({})));
+    let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
+    world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
+    let generator = listed(&world, &world.admin).await;
+    let users: Vec<_> =
+        generator.users.iter().map(|user| (user.label.as_str(), user.has_older_value)).collect();
+    assert_eq!(users, [("copy", false), ("role", false), ("url", false)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn drift_is_an_obstacle() {
     let world = applied(&hourly()).await;
     world.cloud().objects.get_mut(&NativeId::from("far")).unwrap()["name"] = "edited".into();
