@@ -103,14 +103,13 @@ impl Observer for TerminalObserver {
         log::install(level);
     }
 
-    /// Decides, by the command's policy or a prompt, whether an interrupted rollback may delete objects.
+    /// Decides, by the command's policy or a prompt, whether an interrupted rollback or restore goes on.
     fn decide_rollback(&self) -> RollbackChoice {
         self.0.decide()
     }
 
-    /// The same for an interrupted restore, which undoes a failed apply.
-    fn decide_restore(&self) -> RollbackChoice {
-        self.0.decide_restore()
+    fn confirms_restore(&self) -> bool {
+        self.0.restores
     }
 
     /// Reports the error and ends the process, since nothing else can stop the evaluation.

@@ -1,9 +1,9 @@
-//! Decides what a command does when it finds an interrupted rollback that would delete objects (INV-35).
+//! Decides what a command does when it finds an interrupted rollback or restore (INV-35).
 //!
 //! `--yes` confirms only a command's own plan, which never includes those deletes. The objects may hold data by now,
 //! and the command may be meant to save them. So only a person at a terminal, or `cancel --yes`, agrees to the deletes.
 //!
-//! `apply --yes --on-failure restore` also agrees to the deletes of an interrupted restore, since it asks for the same
+//! `apply --yes --on-failure restore` also agrees to an interrupted restore, since it asks for the same
 //! treatment of its own failure.
 
 use crate::args::{Command, Import, Review, State, Static};
@@ -17,8 +17,8 @@ pub(crate) struct RollbackPolicy {
     asks: bool,
     /// Its choice if it does not ask.
     otherwise: RollbackChoice,
-    /// Whether it agrees to the deletes of a restore in any case.
-    restores: bool,
+    /// Whether it asks for a restore of its own failure.
+    pub(crate) restores: bool,
 }
 
 impl RollbackPolicy {
@@ -32,7 +32,7 @@ impl RollbackPolicy {
         let Command::Static(command) = command else { return Self::UNCONFIRMED };
         let is_confirmed = match command {
             Static::Cancel(cancel) if cancel.yes => {
-                return Self { asks: false, otherwise: RollbackChoice::Delete, restores: true };
+                return Self { asks: false, otherwise: RollbackChoice::Delete, restores: false };
             }
             // A prompt would hold up its requests.
             Static::Console(_) => return Self { asks: false, ..Self::UNCONFIRMED },
@@ -62,17 +62,12 @@ impl RollbackPolicy {
         }
     }
 
-    /// Decides about the deletes of a restore that were just shown.
-    pub(crate) fn decide_restore(self) -> RollbackChoice {
-        if self.restores { RollbackChoice::Delete } else { self.decide() }
-    }
-
-    /// Decides about the deletes that were just shown.
+    /// Decides about the rollback or restore that was just shown.
     pub(crate) fn decide(self) -> RollbackChoice {
         if !self.asks || !is_attended() {
             return self.otherwise;
         }
-        match answers_yes("Delete these objects? Otherwise they stay in the state.") {
+        match answers_yes("Go on with that? Otherwise the objects stay as they are.") {
             Ok(true) => RollbackChoice::Delete,
             Ok(false) => RollbackChoice::Keep,
             Err(_) => RollbackChoice::Postpone,

@@ -301,12 +301,14 @@ impl<'a> Player<'a> {
 
         let after = self.list()?;
         let before = std::mem::replace(&mut self.listing, after.clone());
+        // A plain apply gives up the restore, so only the objects can be judged.
+        let is_given_up = is_reverted && last.printed("nobody has confirmed the restore");
         let restoration = Restoration {
             previous: &run.applied,
             failing: &run.source,
             warned,
-            reports: reports(&last.lines),
-            lacks_report,
+            reports: if is_given_up { Vec::new() } else { reports(&last.lines) },
+            lacks_report: lacks_report || is_given_up,
             is_reverted,
             // The same command confirms the deletes only if a step has failed.
             is_unconfirmed: is_reverted

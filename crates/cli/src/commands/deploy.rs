@@ -19,7 +19,7 @@ use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_client::session::{Involvement, Planned};
-use formwork_core_model::{ErrorCode, OperationStatus, ProjectId};
+use formwork_core_model::{ErrorCode, OperationKind, OperationStatus, ProjectId};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
@@ -30,9 +30,15 @@ const CANCELING: &str = "canceling: waiting for the running steps to finish. Pre
 pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;
     let metadata = arguments.metadata.as_deref().map(|text| json_flag("--metadata", text)).transpose()?;
+    // The repetition of a create that was killed goes on in the formation which that has left.
+    let unfinished = if session.has_taken_over(OperationKind::Create, &arguments.name) {
+        super::formation_name::id_of(session, &arguments.name, arguments.project_id.as_deref()).await?
+    } else {
+        None
+    };
     let body = Body::default()
-        .with("project_id", arguments.project_id.as_deref())
-        .with("name", Some(arguments.name.as_str()))
+        .with("project_id", arguments.project_id.as_deref().filter(|_| unfinished.is_none()))
+        .with("name", unfinished.is_none().then_some(arguments.name.as_str()))
         .with("template", Some(source.text.as_str()))
         .with("metadata", metadata)
         .with("parameters", formation_parameters(&arguments.parameters, Some(&source))?)
@@ -42,7 +48,11 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
     session
         .check_nothing_left_behind(Planned::Formation(&arguments.name), arguments.project_id.as_deref())
         .await?;
-    let accepted = start(session, HttpMethod::Post, "/formations", DO_NOT_WAIT, Some(&body), NEVER).await;
+    let (method, path) = match unfinished {
+        Some(id) => (HttpMethod::Put, format!("/formations/{}", Client::segment(&id))),
+        None => (HttpMethod::Post, "/formations".to_owned()),
+    };
+    let accepted = start(session, method, &path, DO_NOT_WAIT, Some(&body), NEVER).await;
     let accepted = accepted.map_err(|error| error.in_source(Some(source)))?;
     let retry_arguments =
         retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
@@ -78,7 +88,13 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
 pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Result<Exit, CommandError> {
     let path = format!("/plans/{}/apply", Client::segment(&arguments.plan.plan_hash));
     let body = Body::default().with("name", arguments.name.as_deref()).build();
-    let accepted = start(session, HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body), NEVER).await?;
+    let accepted = match session.repeatable(&arguments.plan.plan_hash).await? {
+        Some(operation) if !arguments.no_wait => {
+            let formation = session.client().get_operation(operation.as_str()).await?.formation_id;
+            json!(OperationAccepted::new(operation.to_string(), formation))
+        }
+        _ => start(session, HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body), NEVER).await?,
+    };
     // The plan's file and parameters are not known here.
     let retry_arguments = " --template-file … --parameter …";
     follow_deploy(session, "apply-plan", accepted, arguments.no_wait, retry_arguments).await
@@ -224,9 +240,10 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     let accepted =
         start(session, HttpMethod::Delete, &path(&arguments.formation), &query, None, OUTDATED).await;
     let accepted = match accepted {
-        // Resuming the interrupted delete has removed the formation.
+        // Settling the interrupted delete has removed the formation.
         Err(CommandError::Api { error, .. })
-            if error.status == 404 && session.has_resumed_destroy(arguments.formation.get()) =>
+            if error.status == 404
+                && session.has_taken_over(OperationKind::Delete, arguments.formation.get()) =>
         {
             json::print(&json!(DeleteResult { success: true, error: None }))?;
             return Ok(Exit::Done);
@@ -307,7 +324,7 @@ pub(super) async fn follow_to_end(
     next: Option<NextStep<'_>>,
     stacks: &[String],
 ) -> Result<Followed, CommandError> {
-    let involvement = if next.is_some() { Involvement::Started } else { Involvement::Found };
+    let involvement = if next.is_some() { Involvement::Started } else { Involvement::Watches };
     let mut progress = Progress::new(session.progress());
     // An event has only the id of its stack, which depends on the project.
     if !stacks.is_empty()
@@ -346,6 +363,7 @@ async fn follow_with(
     next: Option<NextStep<'_>>,
 ) -> Result<Followed, CommandError> {
     let _phase = activity::enter(Phase::Applying);
+    session.set_started((involvement == Involvement::Started).then_some(operation));
     progress.set_local(session.address().is_none());
     // Start from the first event.
     let mut stream = session.client().follow_operation(operation, 0);
@@ -413,6 +431,7 @@ async fn follow_with(
             }
             Some(StreamItem::Waiting(waiting)) => progress.waiting(&waiting),
             Some(StreamItem::End(end)) => {
+                session.set_started(None);
                 progress.end(&Ending::Over { end: &end, next });
                 if end.status == OperationStatus::Succeeded && end.error.is_none() {
                     followed = Followed::Succeeded;

@@ -8,6 +8,7 @@ use crate::ui::{self, hint, say};
 use formwork_api::view::decode;
 use formwork_api::{Client, HttpMethod, OperationDetails, RestoreReport};
 use formwork_client::session::Involvement;
+use formwork_core_model::restore::restore_id;
 use formwork_rules::Backoff;
 use serde_json::{Value, json};
 
@@ -24,6 +25,7 @@ pub(super) async fn follow(
     let Some(mut report) = report_of(session, apply).await? else { return Ok(None) };
     // The restore has not been planned yet. Wait for that, unless the user leaves.
     if report.status == "pending" {
+        session.set_started(Some(restore_id(&apply.into()).as_str()));
         let mut stopping = session.listen();
         tokio::select! {
             started = started(session, apply) => report = started?,
@@ -36,6 +38,7 @@ pub(super) async fn follow(
                 return Ok(Some(Exit::Interrupted));
             }
         }
+        session.set_started(None);
     }
     if let Some(operation) = report.operation_id.clone() {
         if let Some(exit) = deploy::follow_restore(session, &operation).await? {

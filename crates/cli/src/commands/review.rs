@@ -445,6 +445,9 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
     let review: Review = decode(&get(session, &path(id, ""), &[]).await?)?;
     check_environment(&review, "apply")?;
+    if let Some(exit) = resume(session, id).await? {
+        return Ok(exit);
+    }
     #[cfg(feature = "terraform")]
     Box::pin(super::root::check_checkout_of_review(session, &review)).await?;
     if !confirm_before_merge(&review)? {
@@ -460,6 +463,15 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
     }
     let exit = follow_applied(session, id, &response).await?;
     Ok(if warnings.is_some() { fail_as_incomplete(exit) } else { exit })
+}
+
+/// Finishes the operation of a review, if its command was killed. Returns `None` if there is no such operation.
+pub(super) async fn resume(session: &Session, id: &ReviewId) -> Result<Option<Exit>, CommandError> {
+    if session.repeatable(&id.id).await?.is_none() {
+        return Ok(None);
+    }
+    let review = get(session, &path(id, ""), &[]).await?;
+    Box::pin(follow_applied(session, id, &review)).await.map(Some)
 }
 
 /// Warns that a pull request's merge is to apply this review. At a terminal, also asks whether to go on.

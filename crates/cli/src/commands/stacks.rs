@@ -10,7 +10,7 @@ use crate::ui::{hint, say};
 use formwork_api::view::decode;
 use formwork_api::{FormaStack, FormaTarget, HttpMethod, Page};
 use formwork_client::project::Project;
-use formwork_core_model::Suggest;
+use formwork_core_model::{OperationKind, Suggest};
 use formwork_diagnostics::clean;
 use serde::de::DeserializeOwned;
 
@@ -129,7 +129,7 @@ pub(super) fn query(name: &str, other: Option<&str>) -> Result<String, CommandEr
     Ok(other.map_or_else(|| term.clone(), |other| format!("{other} {term}")))
 }
 
-/// The name of the stack or formation that a `destroy --stack` is for, if it is gone because this command has resumed
+/// The name of the stack or formation that a `destroy --stack` is for, if it is gone because this command has settled
 /// its interrupted destroy.
 ///
 /// # Errors
@@ -138,7 +138,9 @@ pub(super) async fn already_destroyed<'a>(
     session: &Session,
     destroy: &'a FormaDestroy,
 ) -> Result<Option<&'a str>, CommandError> {
-    let Some(name) = destroy.stack.as_deref().filter(|name| session.has_resumed_destroy(name)) else {
+    let Some(name) =
+        destroy.stack.as_deref().filter(|name| session.has_taken_over(OperationKind::Delete, name))
+    else {
         return Ok(None);
     };
     let project = destroy.project_id.as_deref();

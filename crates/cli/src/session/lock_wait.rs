@@ -90,6 +90,10 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
     if refusal.code != ErrorCode::OperationInProgress.as_str() {
         return Ok(false);
     }
+    let holder = refusal.known_meta().operation_id;
+    if session.release(holder.as_deref()).await? {
+        return Ok(true);
+    }
     let Some(left) = wait.left() else { return Ok(false) };
     // Print each reason only once.
     if wait.shown.replace(refusal.message.clone()) != refusal.message {
@@ -103,7 +107,6 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
     }
     let _phase = activity::enter(Phase::WaitingForLock);
     let began = Instant::now();
-    let holder = refusal.known_meta().operation_id;
     // Follow the holder to its end. If that is not possible, pause for longer each time.
     let released = async {
         if let Some(operation) = &holder
@@ -115,9 +118,9 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
     };
     let mut released = std::pin::pin!(tokio::time::timeout(left, released));
     loop {
-        // Resume the holder if its process has died. This is outside the `select!`, which could cancel it between
+        // End the holder if its process has died. This is outside the `select!`, which could cancel it between
         // taking the operation over and starting it.
-        session.recover().await?;
+        session.release(holder.as_deref()).await?;
         tokio::select! {
             _ = &mut released => break,
             () = tokio::time::sleep(RECOVERY_INTERVAL) => {}

@@ -15,7 +15,7 @@ use crate::ui::activity::{self, Phase};
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Involvement, Need, Planned, Requester};
-use formwork_core_model::OperationId;
+use formwork_core_model::{OperationId, OperationKind};
 use lock_wait::LockWait;
 use signals::Signals;
 use std::num::NonZeroU16;
@@ -36,7 +36,7 @@ pub(crate) struct Session {
 
 impl Session {
     /// Connects to the configured server, or else to that of the data directory. Without a server, a command that changes
-    /// something first resumes its project's interrupted operations.
+    /// something first settles its project's interrupted operations.
     ///
     /// # Errors
     /// The configuration cannot be used, or this process cannot serve the data directory.
@@ -182,9 +182,15 @@ impl Session {
         &self.lock_wait
     }
 
-    /// Resumes the project's operations whose process has died, if no server would.
-    pub(crate) async fn recover(&self) -> Result<(), SessionError> {
-        self.requester().scope(self.inner.recover()).await
+    /// Ends the holder of a lock if its process has died, and no server would. Returns whether it has.
+    pub(crate) async fn release(&self, holder: Option<&str>) -> Result<bool, SessionError> {
+        self.requester().scope(self.inner.release(holder)).await
+    }
+
+    /// The interrupted operation that applies the review with this id, or the saved plan with this hash. Following it as
+    /// this command's own resumes it.
+    pub(crate) async fn repeatable(&self, name: &str) -> Result<Option<OperationId>, SessionError> {
+        self.inner.repeatable(name).await
     }
 
     /// Ends those of the canceled operations whose process has died, if no other process would. Returns their ids.
@@ -217,6 +223,11 @@ impl Session {
         self.signals.stopping.clone()
     }
 
+    /// Names the operation that the command has started, which Ctrl-C and SIGTERM cancel wherever it runs.
+    pub(crate) fn set_started(&self, operation: Option<&str>) {
+        self.signals.set_started(operation.map(OperationId::from));
+    }
+
     fn stopping(&self) -> Stopping {
         *self.signals.stopping.borrow()
     }
@@ -231,7 +242,7 @@ impl Session {
         self.requester().scope(self.inner.attend(operation, involvement)).await
     }
 
-    /// Resumes an operation whose process has died, if it is this command's to resume.
+    /// Settles an operation whose process has died, if it is this command's to settle.
     #[cfg(feature = "mcp")]
     pub(crate) async fn resume(&self, operation: &str) -> Result<(), SessionError> {
         match self.inner.resume(operation).await {
@@ -246,9 +257,9 @@ impl Session {
         self.inner.interrupted().await
     }
 
-    /// Whether this command has resumed a destroy of the stack or formation with this name or id.
-    pub(crate) fn has_resumed_destroy(&self, name: &str) -> bool {
-        self.inner.has_resumed_destroy(name)
+    /// Whether this command has taken over an operation of this kind on the stack or formation with this name or id.
+    pub(crate) fn has_taken_over(&self, kind: OperationKind, name: &str) -> bool {
+        self.inner.has_taken_over(kind, name)
     }
 
     /// Ends the session. A process that is its own server stays until its work is done, unless a second signal comes.

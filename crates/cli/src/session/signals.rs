@@ -1,4 +1,5 @@
-//! Turns Ctrl-C, SIGTERM and SIGHUP into a cancel of the operations that this process runs (INV-35).
+//! Turns Ctrl-C, SIGTERM and SIGHUP into a cancel of the operations that this process runs (INV-35). The first two also
+//! cancel the operation that it has started on a server.
 //!
 //! A task of its own listens, so that a command which is blocked on its output cancels all the same.
 
@@ -6,6 +7,7 @@ use crate::exit::Exit;
 use crate::interrupt::{StopRequest, StopSignal};
 use formwork_api::Client;
 use formwork_client::session::OwnWork;
+use formwork_core_model::OperationId;
 use formwork_core_model::restore::restored_apply;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,9 +27,9 @@ const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 pub(crate) enum Stopping {
     /// No signal has come.
     No,
-    /// The operations of this process are canceled, and the command waits for their running steps.
+    /// The operations of the command are canceled, and it waits for their running steps.
     Canceling,
-    /// The command exits without waiting: this is the second signal, or the process runs nothing.
+    /// The command exits without waiting: this is the second signal, or it has nothing to cancel.
     Now,
 }
 
@@ -35,6 +37,7 @@ pub(crate) enum Stopping {
 pub(super) struct Signals {
     pub(super) stopping: watch::Receiver<Stopping>,
     start: Arc<Notify>,
+    own_operation: watch::Sender<Option<OperationId>>,
     task: JoinHandle<()>,
 }
 
@@ -45,6 +48,7 @@ impl Signals {
         let (sender, stopping) = watch::channel(Stopping::No);
         let start = Arc::new(Notify::new());
         let started = Arc::clone(&start);
+        let (own_operation, own) = watch::channel(None);
         let task = tokio::spawn(async move {
             // An operation makes its first calls before the response that names it has arrived.
             tokio::select! {
@@ -52,12 +56,13 @@ impl Signals {
                 () = started.notified() => {}
             }
             let mut request = StopRequest::listen();
-            request.next().await;
-            if work.is_busy() {
+            // A closed terminal is no request to stop a server's work.
+            let is_request = request.next().await != StopSignal::Hangup;
+            if work.is_busy() || is_request && own.borrow().is_some() {
                 // The follower must know of the signal before it sees the operation end.
                 sender.send_replace(Stopping::Canceling);
                 tokio::select! {
-                    () = cancel_all(&client, &work) => {}
+                    () = cancel_all(&client, &work, &own) => {}
                     () = second_signal(&mut request) => {}
                 }
             }
@@ -69,7 +74,15 @@ impl Signals {
             }
             std::process::exit(Exit::Interrupted.number(false).into());
         });
-        Self { stopping, start, task }
+        Self { stopping, start, own_operation, task }
+    }
+
+    /// Names the operation that the command has started, and listens from then on.
+    pub(super) fn set_started(&self, operation: Option<OperationId>) {
+        if operation.is_some() {
+            self.listen();
+        }
+        self.own_operation.send_replace(operation);
     }
 
     /// Starts listening, if it has not yet.
@@ -85,12 +98,13 @@ impl Signals {
     }
 }
 
-/// Cancels each operation of this process, including those that start later. It skips the restore (the operation that
+/// Cancels each operation of the command, including those that start later. It skips the restore (the operation that
 /// undoes an apply) of an apply that it has cancelled, which is part of that cancellation. It never returns.
-async fn cancel_all(client: &Client, work: &OwnWork) {
+async fn cancel_all(client: &Client, work: &OwnWork, own: &watch::Receiver<Option<OperationId>>) {
     let mut canceled = BTreeSet::new();
     loop {
-        for operation in work.operations() {
+        let started = own.borrow().clone();
+        for operation in work.operations().into_iter().chain(started) {
             // A request that fails, as it does while the store is busy, is repeated.
             if !canceled.contains(&operation)
                 && restored_apply(&operation).is_none_or(|apply| !canceled.contains(&apply))

@@ -23,7 +23,7 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::PendingRollback { operation, deletes } => pending_deletes(operation, "rollback", deletes),
         Notice::PendingRestore { apply, deletes } => pending_deletes(apply, "restore", deletes),
         Notice::Restoring(apply) => {
-            format!("restoring the state from before operation {apply}, which failed")
+            format!("restoring the state from before operation {apply}, which did not complete")
         }
         Notice::Restored(report) => {
             super::restore::render(&serde_json::from_value(serde_json::json!(report)).unwrap_or_default())
@@ -90,7 +90,8 @@ pub(crate) fn print(notice: Notice<'_>) {
 
 /// Lists the objects that undoing an interrupted operation would delete. `undoing` is `rollback` or `restore`.
 fn pending_deletes(operation: &str, undoing: &str, deletes: &[RollbackDelete]) -> String {
-    let mut lines = vec![format!("operation {operation} was interrupted, and its {undoing} would delete:")];
+    let effect = if deletes.is_empty() { "return its changes" } else { "delete:" };
+    let mut lines = vec![format!("operation {operation} was interrupted, and its {undoing} would {effect}")];
     for RollbackDelete { stack, type_name, label, native_id } in deletes {
         let object = native_id
             .as_ref()

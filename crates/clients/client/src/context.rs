@@ -196,14 +196,14 @@ pub trait Observer: Send + Sync {
     /// blocked in a read. Only ending the process stops it. If this returns, the evaluation continues unwatched.
     fn overrun(&self, _overrun: Overrun) {}
 
-    /// Decides about the deletes of the last [`Notice::PendingRollback`]. It may block to ask the user.
+    /// Decides about the last [`Notice::PendingRollback`] or [`Notice::PendingRestore`]. It may block to ask the user.
     fn decide_rollback(&self) -> RollbackChoice {
         RollbackChoice::Postpone
     }
 
-    /// Decides about the deletes of the last [`Notice::PendingRestore`], if a step of its apply has failed. It may block to ask the user.
-    fn decide_restore(&self) -> RollbackChoice {
-        self.decide_rollback()
+    /// Whether the command is a confirmed apply that asks for a restore if it fails, and so also for an interrupted one.
+    fn confirms_restore(&self) -> bool {
+        false
     }
 }
 

@@ -43,8 +43,8 @@ impl Instance {
         })
     }
 
-    /// Resumes the unfinished operations of dead processes, and returns their ids. It also sees to the restores that
-    /// they owe.
+    /// Resumes the unfinished operations of dead servers, settles those of dead commands, and returns their ids. It also
+    /// sees to the restores that they owe.
     ///
     /// # Errors
     /// The store fails. An operation that can't be read is reported and left alone.
@@ -125,6 +125,14 @@ impl Instance {
             self.restorer.take_up(apply, deletes).await?;
             Ok(self.services.runs.handle(&restore_id(apply)))
         })
+    }
+
+    /// Gives up the restore of such an apply.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn give_up_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(self.restorer.give_up(apply))
     }
 
     /// Whether an apply's restore has yet to start, should the apply fail.

@@ -12,6 +12,7 @@ use formwork_commands::template::{Lineage, RevisionSource, forget_revisions, kee
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_deploy::consult::refresh::{needs_refresh, read_log};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
+use formwork_deploy::shared::history::Provenance;
 use formwork_engine::versions::StackVersions;
 use formwork_engine::{ClosedScopes, Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
@@ -91,6 +92,10 @@ impl Hooks for Finisher {
             );
         }
         Ok(stacks)
+    }
+
+    async fn was_served(&self, project: &ProjectId, operation: &OperationId) -> Result<bool, StoreError> {
+        Ok(Provenance::load(&*self.reader, project, operation).await?.is_served)
     }
 
     /// Loads the other stacks whose targets an operation may connect to, which were stored when it started.

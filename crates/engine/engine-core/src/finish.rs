@@ -19,8 +19,8 @@ pub(crate) fn final_result(
     recovery: &Recovery,
     damage: Option<Failure>,
 ) -> (OperationStatus, Option<Failure>) {
-    // Steps that were held back for lack of the user's confirmation decide the result before any other failure.
-    if let Some(failure) = recovery.withheld_failure(progress) {
+    // A call that was lost in an interruption is no failure of its own.
+    if let Some(failure) = recovery.interruption(progress) {
         return (OperationStatus::Failed, Some(failure));
     }
     match &progress.facts.first_failure {

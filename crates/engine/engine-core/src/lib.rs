@@ -72,11 +72,11 @@ mod step_outcome;
 mod step_properties;
 mod surviving_objects;
 mod turns;
-mod unconfirmed_deletes;
 mod unknown_outcome;
 mod unready;
 mod values;
 mod waiting;
+mod wind_down;
 
 pub use answer::NOT_READY;
 pub use batch::{
@@ -99,9 +99,9 @@ pub use stack_outcomes::StackOutcome;
 pub use step_properties::{select, shown_by};
 pub use surviving_objects::may_overlap;
 pub use turns::namespace_of;
-pub use unconfirmed_deletes::{PendingUndo, may_lose_part};
 pub use values::omitted::{adds_properties, is_reconciled};
 pub use waiting::{Waiting, WaitsFor};
+pub use wind_down::PendingUndo;
 
 #[cfg(test)]
 mod classify_tests;

@@ -2,7 +2,7 @@
 
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;
-use crate::unconfirmed_deletes::UnconfirmedDeletes;
+use crate::wind_down::WindDown;
 use formwork_core_model::Timestamp;
 
 /// The facts about an interruption that the journal does not have. The driver supplies them after a replay.
@@ -14,8 +14,8 @@ pub(crate) struct Recovery {
     pub(crate) caller_may_live: bool,
     /// Whether the operation comes from a backup, and so may only read.
     pub(crate) restored: bool,
-    /// Set if it was resumed for a user who has not confirmed its plan.
-    pub(crate) unconfirmed_deletes: Option<UnconfirmedDeletes>,
+    /// Set if it only settles its calls.
+    pub(crate) wind_down: Option<WindDown>,
 }
 
 impl Recovery {

@@ -80,7 +80,8 @@ impl Engine {
     }
 
     /// Takes over every unfinished operation whose lease has expired, whose owner is dead, or which this owner ran
-    /// before a restart. An operation that cannot be read is skipped and reported by
+    /// before a restart. It resumes those that a server began, and only settles the others.
+    /// An operation that cannot be read is skipped and reported by
     /// [`unreadable`](Self::unreadable).
     ///
     /// # Errors
@@ -94,9 +95,15 @@ impl Engine {
             let mut recovered = Vec::new();
             for open in self.shared.store.reader().open_operations().await? {
                 let is_dead = open.holder.as_ref().is_some_and(|holder| is_dead(&holder.owner));
-                if self.is_interrupted(&open, is_dead) {
-                    recovered.extend(self.recover_one(&open, is_dead, Resumption::Whole).await?);
+                if !self.is_interrupted(&open, is_dead) {
+                    continue;
                 }
+                let was_served = match &open.record {
+                    Ok(record) => self.shared.hooks.was_served(&record.project, &record.id).await?,
+                    Err(_) => false,
+                };
+                let resumption = if was_served { Resumption::Whole } else { Resumption::SETTLE };
+                recovered.extend(self.recover_one(&open, is_dead, resumption).await?);
             }
             Ok(recovered)
         })
@@ -205,6 +212,11 @@ impl Engine {
                 Ok(None)
             }
         }
+    }
+
+    /// Whether this process is a server, whose operations the next server resumes.
+    pub fn is_server(&self) -> bool {
+        self.shared.options.is_server
     }
 
     /// The operations that could not be recovered, with the reasons. They stay in the store unchanged.

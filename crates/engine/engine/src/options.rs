@@ -11,6 +11,8 @@ use std::sync::Arc;
 pub struct EngineOptions {
     /// The identity of this process in leases.
     pub owner: OwnerId,
+    /// Whether this process is a server, and not a command that runs its own operations.
+    pub is_server: bool,
     /// The duration of a lease. It is renewed after a third of that time.
     pub lease_millis: u64,
     /// The limits of each operation.
@@ -37,6 +39,7 @@ impl EngineOptions {
     pub fn new(owner: OwnerId) -> Self {
         Self {
             owner,
+            is_server: true,
             lease_millis: 15_000,
             limits: Limits::default(),
             max_permits: 1024,

@@ -29,6 +29,17 @@ struct WatchedRequest {
     admitted: Principal,
 }
 
+/// Keeps a request from starting an operation once its client has gone.
+struct CutOffOnDrop<'a>(Option<&'a Principal>);
+
+impl Drop for CutOffOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(caller) = self.0 {
+            caller.via.cutoff.set();
+        }
+    }
+}
+
 impl Watch {
     pub(crate) fn new(app: App, method: Method, headers: HeaderMap, admitted: Principal) -> Self {
         Self(Arc::new(WatchedRequest { app, method, headers, admitted }))
@@ -45,11 +56,16 @@ impl Watch {
                 }
             }
         };
-        tokio::select! {
+        // Ctrl-C must stop a command whose plan is still being made. Only commands report their source.
+        let caller = &self.0.admitted;
+        let mut unanswered = CutOffOnDrop(caller.via.report.is_some().then_some(caller));
+        let response = tokio::select! {
             biased;
             response = answer => response,
             failure = lost => failure.into_response(),
-        }
+        };
+        unanswered.0.take();
+        response
     }
 
     /// Makes an event stream fail when its credential does. A clean end could be mistaken for a complete stream.

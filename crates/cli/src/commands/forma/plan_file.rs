@@ -36,6 +36,15 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     Ok(read_text(path, LIMIT)?)
 }
 
+/// The hash in a forma's plan file; `None` if it has none.
+pub(super) fn hash(text: &str) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Saved {
+        plan_hash: String,
+    }
+    serde_json::from_str::<Saved>(text).ok().map(|saved| saved.plan_hash)
+}
+
 /// Whether a plan was made with `--all`. The server reports a text that is no plan.
 pub(super) fn has_parts(text: &str) -> bool {
     #[derive(serde::Deserialize)]

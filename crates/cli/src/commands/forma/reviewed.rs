@@ -40,6 +40,11 @@ impl PlanWorkflow<'_> {
         mut request: FormaCommand,
         sources: &Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
+        if !self.simulate
+            && let Some(exit) = review::resume(session, id).await?
+        {
+            return Ok(exit);
+        }
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
             forma["SourceFile"] = file.as_str().into();
         }

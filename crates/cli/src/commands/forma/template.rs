@@ -397,6 +397,12 @@ impl FormationChange {
         deploy.existing.as_ref().map(|formation| formation.id.as_str())
     }
 
+    /// The hash of the saved plan that it applies.
+    pub(super) fn saved_hash(&self) -> Option<&str> {
+        let Action::ApplySaved(saved) = &self.action else { return None };
+        saved.answer["plan"]["plan_hash"].as_str()
+    }
+
     /// The change as the body of a request that submits it for review.
     pub(super) fn proposal(&self) -> Value {
         match &self.action {

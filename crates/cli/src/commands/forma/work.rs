@@ -92,6 +92,7 @@ impl StateEdit {
 }
 
 /// The response to a request to run a plan.
+#[derive(Default)]
 struct StartedRequest {
     response: Value,
     /// The stacks whose outputs the command may end with.
@@ -174,6 +175,9 @@ impl PlanWorkflow<'_> {
         }
         if let Some(supervision) = session.supervision() {
             return Box::pin(self.plan_for_assistant(session, supervision, request, &sources)).await;
+        }
+        if let Some(exit) = Box::pin(self.resume_saved(session, &request, report)).await? {
+            return Ok(exit);
         }
         // A large forma's resources wait on disk between the requests, to save memory.
         let parked = if matches!(self.route, Route::Commands) {
@@ -287,6 +291,30 @@ impl PlanWorkflow<'_> {
         drop((planned.plan.changes, response));
         started.response = self.start_shown(session, &request, parked, &sources, reads_less).await?;
         self.finish(session, &request, started, report).await
+    }
+
+    /// Finishes the operation of a saved plan, if its command was killed. Returns `None` if there is no such operation.
+    async fn resume_saved(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        report: &mut ApplyReport,
+    ) -> Result<Option<Exit>, CommandError> {
+        let hash = match &self.route {
+            Route::Formation(change) => change.saved_hash().map(str::to_owned),
+            _ => request.plan.as_deref().and_then(plan_file::hash),
+        };
+        let Some(hash) = hash.filter(|_| !self.simulate) else { return Ok(None) };
+        let Some(operation) = session.repeatable(&hash).await? else { return Ok(None) };
+        if !self.yes {
+            say(format_args!("operation {operation} was interrupted while it applied this plan"));
+            if !is_attended() || !answers_yes("Apply its remaining steps?")? {
+                return Err(CommandError::Argument("nothing was done. Pass `--yes` to go on".to_owned()));
+            }
+        }
+        let response = serde_json::json!({ "command_id": operation });
+        let started = StartedRequest { response, ..StartedRequest::default() };
+        self.finish(session, request, started, report).await.map(Some)
     }
 
     /// Starts the plan that was shown, and whose hash the request has.
@@ -470,6 +498,8 @@ impl PlanWorkflow<'_> {
         request.simulate = true;
         let failure = match answer {
             Ok(mut response) => {
+                // The operation runs while its plan is printed.
+                session.set_started(response["command_id"].as_str());
                 let planned = self.decode_result(&mut response)?;
                 self.show(request, &planned, sources)?;
                 return Ok(StartedRequest::new(request, &planned, response));

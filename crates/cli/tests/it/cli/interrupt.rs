@@ -2,6 +2,7 @@
 
 use crate::common::{Home, Ran, finish, many, signal, text, wait_for};
 use crate::handlers::world::World;
+use crate::operations::stopped::with_hangups;
 use formwork_example_handler::Deed;
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -114,17 +115,47 @@ fn the_second_ctrl_c_leaves_now_and_the_rest_of_the_rollback_needs_confirmation(
 }
 
 #[test]
-fn with_an_agent_ctrl_c_detaches_and_the_deploy_goes_on() {
+fn ctrl_c_and_sigterm_cancel_on_a_server_too() {
+    for stop in [Signal::INT, Signal::TERM] {
+        let world = World::new();
+        let home = &world.home;
+        let _agent = home.agent();
+        let child = begun(&world, 10);
+        signal(&child, stop);
+        wait_for("the cancel", || {
+            let formation = text(&home.json(&["list-formations"])["data"][0], "id").to_owned();
+            let operation =
+                text(&home.json(&["list-formation-events", &formation])["data"][0], "id").to_owned();
+            let listed = home.json(&["list-audit-entries", "--limit", "100"]).to_string();
+            listed.contains(&operation) && listed.contains(r#""cancel":true"#)
+        });
+        world.handler.release(GATE);
+        assert_eq!(ended(home, child).exits(130).json()["error"]["code"], "CANCELED");
+        assert_eq!(home.objects(), Vec::<Value>::new());
+    }
+}
+
+#[test]
+fn a_hangup_and_ctrl_c_in_a_watcher_leave_the_deploy_to_its_server() {
     let world = World::new();
     let home = &world.home;
     let _agent = home.agent();
-    let child = begun(&world, 10);
-    signal(&child, Signal::INT);
+    write_gated_template(&world, 10);
+    let stderr = || File::create(home.path().join("stderr")).expect("a file");
+    let mut create = with_hangups(home, home.command(&CREATE));
+    let child = create.stderr(stderr()).spawn().expect("it starts");
+    wait_for("some of the objects", || said(home).matches('✓').count() >= 10);
+    signal(&child, Signal::HUP);
     let ran = ended(home, child).exits(130);
     let (_, rest) = ran.stderr.split_once("detached: operation ").expect("it says so");
     let operation = rest.split(' ').next().expect("an id");
     assert!(rest.contains(&format!("follow it:  formwork watch-operation {operation}\n")), "{rest}");
     assert!(rest.contains(&format!("stop it:    formwork cancel-operation {operation}\n")), "{rest}");
+    let mut watch = home.command(&["watch-operation", operation, "--progress", "plain"]);
+    let watcher = watch.stderr(stderr()).spawn().expect("it starts");
+    wait_for("the watcher", || said(home).contains('✓'));
+    signal(&watcher, Signal::INT);
+    assert!(ended(home, watcher).exits(130).stderr.contains("detached: "));
     world.handler.release(GATE);
     home.run(&["watch-operation", operation]).ok();
     assert_eq!(home.json(&["list-formations"])["data"][0]["status"], "active");

@@ -5,5 +5,5 @@ mod debug_log;
 mod effects;
 mod locks;
 mod parallelism;
-mod stopped;
+pub(crate) mod stopped;
 mod unattended;

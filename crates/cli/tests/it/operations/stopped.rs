@@ -1,6 +1,6 @@
 //! Stopped work does not continue behind the user's back (INV-35).
 
-use crate::common::{Ran, finish, signal, wait_for};
+use crate::common::{Home, Ran, finish, signal, text, wait_for};
 use crate::planning::reach::{World, one, reference, resource};
 use formwork_core_model::OperationErrorCode;
 use formwork_plugin::Operation;
@@ -21,19 +21,19 @@ fn command(world: &World, line: &str) -> Command {
 }
 
 /// The command, started by a program such as `nohup`.
-fn wrapped(world: &World, wrapper: &[&str], command: &Command) -> Command {
+fn wrapped(home: &Home, wrapper: &[&str], command: &Command) -> Command {
     let mut outer = Command::new(wrapper[0]);
     outer.args(&wrapper[1..]).arg(command.get_program()).args(command.get_args());
-    outer.current_dir(world.home.path()).env_clear();
+    outer.current_dir(home.path()).env_clear();
     outer.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
     outer.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     outer
 }
 
 /// Under `nohup`, the tests would pass an ignored SIGHUP on to the command. Only GNU's `env` can reset it.
-fn with_hangups(world: &World, command: Command) -> Command {
+pub(crate) fn with_hangups(home: &Home, command: Command) -> Command {
     if cfg!(target_os = "linux") {
-        wrapped(world, &["env", "--default-signal=HUP"], &command)
+        wrapped(home, &["env", "--default-signal=HUP"], &command)
     } else {
         command
     }
@@ -82,7 +82,7 @@ fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
     for stop in [Signal::TERM, Signal::HUP] {
         run(&world, "apply net.pkl --environment prod --yes").ok();
         let destroy = command(&world, "destroy net.pkl --environment prod --yes");
-        let child = stalled(&world, before(Operation::Delete), with_hangups(&world, destroy));
+        let child = stalled(&world, before(Operation::Delete), with_hangups(&world.home, destroy));
         signal(&child, stop);
         wait_for("the cancel", || {
             let listed = run(&world, "command list --output-consumer machine").ok().json();
@@ -94,7 +94,7 @@ fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
     }
 
     let apply = command(&world, "apply net.pkl --environment prod --yes");
-    let child = stalled(&world, before(Operation::Create), wrapped(&world, &["nohup"], &apply));
+    let child = stalled(&world, before(Operation::Create), wrapped(&world.home, &["nohup"], &apply));
     signal(&child, Signal::HUP);
     release(&world);
     finish(child).ok();
@@ -138,8 +138,42 @@ fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() 
     let other = run(&world, "create-memory --name m --environment dev").ok();
     assert!(other.stderr.contains("run `formwork --environment prod cancel op_"), "{}", other.stderr);
     assert_eq!(world.names("a"), ["one"]);
-    finish(apply_in_job().spawn().expect("it starts")).exits(3);
+    finish(apply_in_job().spawn().expect("it starts")).ok();
     assert_eq!(world.names("a"), ["one", "two"]);
+    finish(apply_in_job().spawn().expect("it starts")).exits(3);
+}
+
+#[test]
+fn the_approval_of_a_killed_review_covers_its_remaining_steps_and_nothing_else() {
+    let world = with_project(World::new());
+    let declare = |value: &str| {
+        let after_two = format!("value = {}", reference("FAKE::Test::Resource", "two", "net", "value"));
+        let resources = resource("two", &format!("value = \"{value}\"")) + &resource("three", &after_two);
+        world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
+    };
+    declare("old");
+    run(&world, "apply net.pkl --environment prod --yes").ok();
+    let password = "correct horse battery";
+    let admin = [("FORMWORK_ADMIN_USERNAME", "ada"), ("FORMWORK_ADMIN_PASSWORD", password)];
+    drop(world.home.agent_with(&[], &admin));
+    let login = world.home.run_fed(&["login", "--username", "ada"], password.as_bytes()).ok().json();
+    run(&world, "review require --stack net").ok();
+    declare("approved");
+    let review =
+        run(&world, "plan net.pkl --environment prod --submit --output-consumer machine").ok().json();
+    let review = text(&review, "id");
+    let mut approve = command(&world, &format!("review approve {review} --environment prod"));
+    finish(approve.env("FORMWORK_TOKEN", text(&login, "token")).spawn().expect("it starts")).ok();
+    let apply = format!("review apply {review} --environment prod");
+    kill_during(&world, never_arrives(Operation::Update), &apply);
+
+    declare("other");
+    let other = run(&world, "apply net.pkl --environment prod --yes");
+    assert!(other.stderr.contains("APPROVAL_REQUIRED"), "{}", other.stderr);
+    assert_eq!(world.value("a", "three", "value"), "old");
+    run(&world, &apply).ok();
+    assert_eq!(world.value("a", "three", "value"), "approved");
+    assert!(run(&world, &apply).exits(3).stderr.contains("already applied"));
 }
 
 #[test]

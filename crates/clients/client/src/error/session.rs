@@ -41,8 +41,10 @@ pub enum SessionError {
     ForeignOperation { operation: String, project: String, environment: Option<String> },
     #[error("operation {operation} stays interrupted: cannot ask for confirmation of its rollback")]
     UnconfirmedRollback { operation: String },
-    #[error("operation {apply} is not restored yet: cannot ask for confirmation of its restore's deletes")]
+    #[error("operation {apply} is not restored yet: cannot ask for confirmation of its restore")]
     UnconfirmedRestore { apply: String },
+    #[error("operation {operation} is interrupted: its process is gone")]
+    Interrupted { operation: String },
     #[error("operation {apply} is not restored yet: {reason}")]
     PostponedRestore { apply: String, reason: String },
     #[error("cannot use the instance key")]
@@ -81,6 +83,7 @@ impl SessionError {
         matches!(
             self,
             Self::ForeignOperation { .. }
+                | Self::Interrupted { .. }
                 | Self::UnconfirmedRollback { .. }
                 | Self::UnconfirmedRestore { .. }
                 | Self::PostponedRestore { .. }
@@ -121,6 +124,9 @@ impl SessionError {
                  from here and leave its objects as they are, run `formwork cancel {operation} --force --yes`",
                 // The CLI adds its own environment to a command whose name follows `formwork`.
                 environment.as_ref().map(|name| format!("formwork --environment {name} ")).unwrap_or_default()
+            )),
+            Self::Interrupted { operation } => Some(format!(
+                "to go on, start its server or repeat its command; to end it, run `formwork cancel {operation}`"
             )),
             Self::UnconfirmedRollback { operation } => Some(format!(
                 "to delete the objects, run `formwork cancel {operation} --yes`; to keep them, run `formwork cancel \

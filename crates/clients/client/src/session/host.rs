@@ -66,7 +66,7 @@ pub struct Host {
 /// The clients that a host serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// All commands of the data directory. It resumes every interrupted operation, in full.
+    /// All commands of the data directory. It resumes the interrupted operations of servers, and ends the others.
     Server,
     /// Browsers. Commands run beside it, with their own variables, and it resumes nothing that they leave behind.
     Console,
@@ -216,6 +216,7 @@ impl Host {
         let receipts = settings.data_dir.path().join("receipts");
         plugins.keep_receipts_in(&receipts, &key);
         let mut options = options(lock.holder.owner());
+        options.engine.is_server = role == Role::Server;
         options.engine.running_marks = Some(receipts.join(RUNNING_OPERATIONS));
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let neighbours =

@@ -1,8 +1,8 @@
-//! Decides which interrupted operations a command without a server resumes, and how far (INV-35).
+//! Decides what a command without a server does with interrupted operations (INV-35).
 //!
-//! A resumed operation runs with this command's variables, and so with its credentials. The command therefore leaves
-//! the operations of other projects and environments alone. It starts no delete of its own project's either, since the
-//! user may have stopped that operation on purpose.
+//! It resumes only the plan that it has started or applies again. It settles the calls of the others, and starts none of
+//! their steps, since the user may have stopped them on purpose. Even that uses this command's credentials, so it leaves
+//! the operations of other projects and environments alone.
 //!
 //! A *rollback* undoes the steps of a failed operation. A *restore* is a separate operation that returns the stacks of
 //! a failed apply to their earlier state. An inert operation can be ended without changing any object, because it
@@ -12,9 +12,9 @@ use super::recovery::WaitReporter;
 use crate::context::{Context, Notice, RollbackChoice};
 use crate::error::SessionError;
 use crate::project_file::Project;
-use formwork_control::{Control, InterruptedOperation, PendingRollback, RestoreDeletes, RestoreStatus};
+use formwork_control::{Control, InterruptedOperation, RestoreDeletes, RestoreStatus};
 use formwork_core_model::restore::{restore_id, restored_apply};
-use formwork_core_model::{OperationId, OperationKind, OperationStatus};
+use formwork_core_model::{OperationId, OperationKind, OperationRecord, OperationStatus};
 use formwork_engine::{Clock as _, Finished, OperationHandle, Resumption, SystemClock};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -29,12 +29,14 @@ const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// The relation of a command to an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Involvement {
-    /// The command started it, so its plan is the one that the user has confirmed.
+    /// The command started it or applies it again, so its plan is the one that the user has confirmed.
     Started,
     /// The command has canceled it.
     Canceled,
-    /// The command has found it, or only watches it.
+    /// The command has found it.
     Found,
+    /// The command only watches it.
+    Watches,
 }
 
 /// Resumes interrupted operations for one command.
@@ -48,8 +50,8 @@ pub(super) struct Resumer {
 struct ResumerState {
     /// The operations that were left alone, and reported.
     left: BTreeSet<OperationId>,
-    /// The names and ids of the stacks and formations whose destroy was resumed.
-    destroyed: BTreeSet<String>,
+    /// The operations that were taken over.
+    taken: Vec<OperationRecord>,
 }
 
 impl Resumer {
@@ -57,10 +59,29 @@ impl Resumer {
         Self { context, control, memory: Mutex::default() }
     }
 
-    /// Resumes the operations that are this command's to resume, and reports each other one once. With `wait`, it waits
-    /// until they end.
-    pub(super) async fn resume_all(&self, wait: bool) -> Result<(), SessionError> {
-        self.resume_each(self.control.instance.interrupted().await?, wait).await
+    /// Settles the operations that are this command's to settle, and reports each other one once. A review or a saved plan
+    /// can go on only while its operation is open, so that is left until its locks are needed.
+    pub(super) async fn catch_up(&self) -> Result<(), SessionError> {
+        let mut operations = self.control.instance.interrupted().await?;
+        operations.retain(|operation| operation.saved_as.is_none() || !self.is_own(operation));
+        self.end_each(operations).await.map(drop)
+    }
+
+    /// Settles the `holder` of a lock if it is interrupted, or all such operations if the holder is unknown. Returns whether
+    /// one has ended.
+    pub(super) async fn release(&self, holder: Option<&str>) -> Result<bool, SessionError> {
+        let mut operations = self.control.instance.interrupted().await?;
+        operations.retain(|operation| holder.is_none_or(|holder| operation.record.id.as_str() == holder));
+        self.end_each(operations).await
+    }
+
+    /// The interrupted operation that applies the review with this id, or the saved plan with this hash.
+    pub(super) async fn repeatable(&self, name: &str) -> Result<Option<OperationId>, SessionError> {
+        let operations = self.control.instance.interrupted().await?;
+        let found = operations
+            .iter()
+            .find(|operation| operation.saved_as.as_deref() == Some(name) && self.is_own(operation));
+        Ok(found.map(|operation| apply_of(&operation.record.id)))
     }
 
     /// Waits for the restore of an apply that has ended, if it has one. If no process runs the restore, this one starts
@@ -88,48 +109,57 @@ impl Resumer {
         Ok(())
     }
 
-    /// Resumes an operation that the command has found. With `wait`, it waits until that has ended, and its restore too.
-    async fn resume_found(&self, operation: &InterruptedOperation, wait: bool) -> Result<(), SessionError> {
+    /// Takes over an operation that the command has not started, and waits until that has ended, and its restore too.
+    async fn end(&self, operation: &InterruptedOperation) -> Result<(), SessionError> {
         let handle = self.take_over(operation, Involvement::Found).await?;
-        if !wait {
-            return Ok(());
-        }
         let id = &operation.record.id;
         if let Some(handle) = handle.filter(|handle| handle.id() == id) {
             self.await_and_report(&handle).await?;
         }
-        self.finish_restore(&restored_apply(id).unwrap_or_else(|| id.clone()), Involvement::Found).await
+        self.finish_restore(&apply_of(id), Involvement::Found).await
     }
 
-    /// Resumes each operation in turn. One that must be left interrupted is reported, and skipped from then on.
-    async fn resume_each(
-        &self,
-        operations: Vec<InterruptedOperation>,
-        wait: bool,
-    ) -> Result<(), SessionError> {
+    /// Ends each operation in turn, and returns whether any has ended. One that must be left interrupted is reported, and
+    /// skipped from then on.
+    async fn end_each(&self, operations: Vec<InterruptedOperation>) -> Result<bool, SessionError> {
+        let mut has_ended = false;
         for operation in operations {
+            let id = &operation.record.id;
             // A forced cancel may have come since the operation was left alone.
-            if !operation.is_inert && self.memory.lock().left.contains(&operation.record.id) {
+            if !operation.is_inert && self.memory.lock().left.contains(id) {
                 continue;
             }
-            match self.resume_found(&operation, wait).await {
-                Ok(()) => {}
-                Err(reason) if reason.is_operation_left() => {
-                    self.context.notify(Notice::LeftInterrupted(&reason));
-                    self.memory.lock().left.insert(operation.record.id);
+            match self.end(&operation).await {
+                Ok(()) => {
+                    let remaining = self.control.instance.interrupted().await?;
+                    has_ended |= remaining.iter().all(|other| other.record.id != *id);
                 }
+                Err(reason) if reason.is_operation_left() => self.leave(id, &reason),
                 Err(error) => return Err(error),
+            }
+        }
+        Ok(has_ended)
+    }
+
+    /// Like [`catch_up`](Self::catch_up), for a console, where a person can cancel an operation but has asked nothing about
+    /// the others. The console may have other variables than the command that started it.
+    pub(super) async fn resume_canceled(&self) -> Result<(), SessionError> {
+        for operation in self.control.instance.interrupted().await? {
+            let id = &operation.record.id;
+            if operation.is_inert || operation.is_canceled && !self.memory.lock().left.contains(id) {
+                match self.take_over(&operation, Involvement::Canceled).await {
+                    Err(reason) if reason.is_operation_left() => self.leave(id, &reason),
+                    taken => drop(taken?),
+                }
             }
         }
         Ok(())
     }
 
-    /// Like [`resume_all`](Self::resume_all), for a console, where a person can cancel an operation but has asked for no
-    /// other to go on. The console may have other variables than the command that started it.
-    pub(super) async fn resume_canceled(&self) -> Result<(), SessionError> {
-        let mut operations = self.control.instance.interrupted().await?;
-        operations.retain(|operation| operation.is_inert || operation.is_canceled);
-        self.resume_each(operations, false).await
+    /// Reports an operation that stays interrupted, and remembers that.
+    fn leave(&self, id: &OperationId, reason: &SessionError) {
+        self.context.notify(Notice::LeftInterrupted(reason));
+        self.memory.lock().left.insert(id.clone());
     }
 
     /// Takes over those of the `canceled` operations that are interrupted, and returns them. Each finds its stored
@@ -164,7 +194,7 @@ impl Resumer {
     /// Returns whether the operation was taken over here, or has a restore.
     async fn settle_one(&self, id: &OperationId, wait: bool) -> Result<bool, SessionError> {
         let handle = self.resume(id, Involvement::Canceled).await?;
-        let apply = restored_apply(id).unwrap_or_else(|| id.clone());
+        let apply = apply_of(id);
         let has_stopped = handle.is_some() || self.control.instance.restore_report(&apply).await?.is_some();
         if wait || self.control.instance.owes_restore(&apply).await? {
             if let Some(handle) = &handle {
@@ -207,9 +237,12 @@ impl Resumer {
         }
     }
 
-    /// Whether this command has resumed a destroy of the stack or formation with this name or id.
-    pub(super) fn has_resumed_destroy(&self, name: &str) -> bool {
-        self.memory.lock().destroyed.contains(name)
+    /// Whether this command has taken over an operation of this kind on the stack or formation with this name or id.
+    pub(super) fn has_taken_over(&self, kind: OperationKind, name: &str) -> bool {
+        self.memory.lock().taken.iter().filter(|record| record.kind == kind).any(|record| {
+            record.names.iter().any(|own| **own == *name)
+                || record.stacks.iter().any(|id| id.as_str() == name)
+        })
     }
 
     /// Resumes an operation, or starts the restore of one that has ended. Returns `None` if another process was first.
@@ -219,16 +252,24 @@ impl Resumer {
         involvement: Involvement,
     ) -> Result<Option<OperationHandle>, SessionError> {
         let record = &operation.record;
-        if !self.may_take_over(operation, involvement) {
+        if involvement != Involvement::Started && !self.is_own(operation) {
             return Err(SessionError::ForeignOperation {
                 operation: record.id.to_string(),
                 project: operation.project.clone().unwrap_or_default(),
                 environment: operation.environment.clone(),
             });
         }
+        // Watching must not end an operation that a server or a repeated command would finish.
+        let may_go_on = operation.is_served && !operation.is_canceled || operation.saved_as.is_some();
+        if involvement == Involvement::Watches && may_go_on && !operation.is_inert {
+            return Err(SessionError::Interrupted { operation: record.id.to_string() });
+        }
         // An operation that has ended is listed as interrupted because its restore has not started.
         if record.status.is_final() {
-            let deletes = self.restore_deletes(&record.id, involvement).await?;
+            let Some(deletes) = self.consent_to_restore(&record.id, involvement).await? else {
+                self.control.instance.give_up_restore(&record.id).await?;
+                return Ok(None);
+            };
             self.context.notify(Notice::Restoring(record.id.as_str()));
             let started = self.control.instance.restore(&record.id, deletes).await;
             return started.map_err(|error| SessionError::PostponedRestore {
@@ -245,26 +286,21 @@ impl Resumer {
         };
         self.context.notify(match involvement {
             Involvement::Canceled => Notice::Settling(record.id.as_str()),
-            Involvement::Started | Involvement::Found => Notice::Recovering(record.id.as_str()),
+            _ => Notice::Recovering(record.id.as_str()),
         });
-        // Remembered for `has_resumed_destroy`.
-        if record.kind == OperationKind::Delete {
-            let names = record.names.iter().map(ToString::to_string);
-            self.memory.lock().destroyed.extend(names.chain(record.stacks.iter().map(ToString::to_string)));
-        }
+        self.memory.lock().taken.push(record.clone());
         Ok(Some(handle))
     }
 
-    /// Whether the operation is this command's own, or of its project and environment. A cancel is no exception: it
-    /// repeats the creates that were in flight, and its rollback deletes.
-    fn may_take_over(&self, operation: &InterruptedOperation, involvement: Involvement) -> bool {
+    /// Whether the operation is of this command's project and environment. A cancel needs that too: it repeats the creates
+    /// that were in flight, and its rollback deletes.
+    fn is_own(&self, operation: &InterruptedOperation) -> bool {
         let project = self.context.project().ok().flatten().map(Project::id);
-        involvement == Involvement::Started
-            || operation.may_be_resumed_in(project, self.context.environment())
+        operation.may_be_resumed_in(project, self.context.environment())
     }
 
-    /// Decides which deletes a resumed operation may make. Unless this command started the operation, the user is shown
-    /// the deletes of its rollback, if one is due, and asked to confirm them.
+    /// Decides how much of an operation is carried out. Unless this command started it, the user is shown the deletes of
+    /// its rollback, if one is due, and asked to confirm them.
     async fn resumption(
         &self,
         id: &OperationId,
@@ -274,48 +310,55 @@ impl Resumer {
             return Ok(Resumption::Whole);
         }
         if restored_apply(id).is_some() {
-            return Ok(match self.restore_deletes(id, involvement).await? {
-                RestoreDeletes::Confirmed => Resumption::Whole,
-                RestoreDeletes::Withheld => Resumption::WithoutDeletes { confirmed_undos: BTreeSet::new() },
-            });
+            let is_confirmed =
+                self.consent_to_restore(id, involvement).await? == Some(RestoreDeletes::Confirmed);
+            return Ok(if is_confirmed { Resumption::Whole } else { Resumption::SETTLE });
         }
         let rollback = self.control.instance.pending_rollback(id).await?;
-        if rollback.deletes.is_empty() {
-            return Ok(Resumption::WithoutDeletes { confirmed_undos: rollback.steps });
+        if !rollback.deletes.is_empty() {
+            self.context
+                .notify(Notice::PendingRollback { operation: id.as_str(), deletes: &rollback.deletes });
+            match self.context.observer.decide_rollback() {
+                RollbackChoice::Delete => {}
+                RollbackChoice::Keep => return Ok(Resumption::SETTLE),
+                RollbackChoice::Postpone => {
+                    return Err(SessionError::UnconfirmedRollback { operation: id.to_string() });
+                }
+            }
         }
-        self.context.notify(Notice::PendingRollback { operation: id.as_str(), deletes: &rollback.deletes });
-        match self.context.observer.decide_rollback() {
-            RollbackChoice::Delete => Ok(Resumption::WithoutDeletes { confirmed_undos: rollback.steps }),
-            RollbackChoice::Keep => Ok(Resumption::WithoutDeletes { confirmed_undos: BTreeSet::new() }),
-            RollbackChoice::Postpone => Err(SessionError::UnconfirmedRollback { operation: id.to_string() }),
-        }
+        Ok(Resumption::Settle { confirmed_undos: rollback.steps })
     }
 
-    /// Shows the deletes of a restore, given as its own operation or as its apply, and asks whether to make them.
-    async fn restore_deletes(
+    /// Shows a restore, given as its own operation or as its apply, and asks whether to make it. `None` gives it up.
+    async fn consent_to_restore(
         &self,
         id: &OperationId,
         involvement: Involvement,
-    ) -> Result<RestoreDeletes, SessionError> {
+    ) -> Result<Option<RestoreDeletes>, SessionError> {
         if involvement == Involvement::Started {
-            return Ok(RestoreDeletes::Confirmed);
+            return Ok(Some(RestoreDeletes::Confirmed));
         }
-        // The restore itself reports a record that cannot be read.
-        let Ok(PendingRollback { deletes, .. }) = self.control.instance.pending_restore(id).await else {
-            return Ok(RestoreDeletes::Withheld);
-        };
-        if deletes.is_empty() {
-            return Ok(RestoreDeletes::Confirmed);
+        let apply = apply_of(id);
+        // The restore itself reports a record that cannot be read, and the reason that it has nothing to do.
+        let pending = self.control.instance.pending_restore(id).await.unwrap_or_default();
+        if !pending.is_due {
+            return Ok(Some(RestoreDeletes::Withheld));
         }
-        let apply = restored_apply(id).unwrap_or_else(|| id.clone());
-        self.context.notify(Notice::PendingRestore { apply: apply.as_str(), deletes: &deletes });
-        // An apply that was only interrupted may have been healthy, so asking for a restore does not confirm its deletes.
         let observer = &self.context.observer;
-        let has_failed = self.control.instance.has_failed_step(&apply).await?;
-        let choice = if has_failed { observer.decide_restore() } else { observer.decide_rollback() };
-        match choice {
-            RollbackChoice::Delete => Ok(RestoreDeletes::Confirmed),
-            RollbackChoice::Keep => Ok(RestoreDeletes::Withheld),
+        if pending.deletes.is_empty() && (involvement == Involvement::Canceled || observer.confirms_restore())
+        {
+            return Ok(Some(RestoreDeletes::Confirmed));
+        }
+        self.context.notify(Notice::PendingRestore { apply: apply.as_str(), deletes: &pending.deletes });
+        // The repeated apply must be able to return to the state before the first. If that was only interrupted, its new
+        // objects may be in use by now.
+        if observer.confirms_restore() {
+            let has_failed = self.control.instance.has_failed_step(&apply).await?;
+            return Ok(Some(if has_failed { RestoreDeletes::Confirmed } else { RestoreDeletes::Withheld }));
+        }
+        match observer.decide_rollback() {
+            RollbackChoice::Delete => Ok(Some(RestoreDeletes::Confirmed)),
+            RollbackChoice::Keep => Ok(None),
             RollbackChoice::Postpone => Err(SessionError::UnconfirmedRestore { apply: apply.to_string() }),
         }
     }
@@ -354,4 +397,9 @@ impl Resumer {
         }
         Ok(finished)
     }
+}
+
+/// The apply of a restore, or else the operation itself.
+fn apply_of(id: &OperationId) -> OperationId {
+    restored_apply(id).unwrap_or_else(|| id.clone())
 }

@@ -48,7 +48,7 @@ use crate::error::SessionError;
 use destination::Destination;
 use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_config::{Environment, Settings};
-use formwork_core_model::{OperationId, Secret};
+use formwork_core_model::{OperationId, OperationKind, Secret};
 use locator::{LocalServer, Requests};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -352,7 +352,7 @@ impl Session {
         })
     }
 
-    /// Call this before a command's first change. If this process is the server, it resumes the operations that dead
+    /// Call this before a command's first change. If this process is the server, it settles the operations that dead
     /// processes of its project have left, and waits for them. It is not part of connecting, so that the caller can listen
     /// for signals meanwhile.
     ///
@@ -362,33 +362,48 @@ impl Session {
         Box::pin(async move {
             let Server::Local(server) = &self.location else { return Ok(()) };
             let Some(host) = server.writing_host() else { return Ok(()) };
-            host.resumer().resume_all(true).await?;
+            host.resumer().catch_up().await?;
             host.purge().await;
             Ok(())
         })
     }
 
-    /// If this process is the server, resumes its project's operations whose process has died since the session began. An
-    /// agent does that by itself.
+    /// If this process is the server, ends the `holder` of a lock whose process has died, or all such operations if the
+    /// holder is unknown. Returns whether it has. An agent does that by itself.
     ///
     /// # Errors
     /// The store can't be read or written.
-    pub fn recover(&self) -> BoxFuture<'_, Result<(), SessionError>> {
+    pub fn release<'a>(&'a self, holder: Option<&'a str>) -> BoxFuture<'a, Result<bool, SessionError>> {
         Box::pin(async move {
-            let Server::Local(server) = &self.location else { return Ok(()) };
-            let Some(host) = server.writing_host() else { return Ok(()) };
-            host.resumer().resume_all(false).await
+            let Server::Local(server) = &self.location else { return Ok(false) };
+            let Some(host) = server.writing_host() else { return Ok(false) };
+            host.resumer().release(holder).await
         })
     }
 
-    /// If this process is the server, resumes an operation whose process has died, without its deletes.
+    /// The interrupted operation that applies the review with this id, or the saved plan with this hash. To resume it,
+    /// [attend](Self::attend) it as started.
+    ///
+    /// # Errors
+    /// The store can't be read.
+    pub fn repeatable<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<OperationId>, SessionError>> {
+        Box::pin(async move {
+            let Some(host) = self.host() else { return Ok(None) };
+            host.resumer().repeatable(name).await
+        })
+    }
+
+    /// If this process is the server, settles an operation whose process has died.
     ///
     /// # Errors
     /// The operation is [left alone](SessionError::is_operation_left), or the store can't be read or written.
     pub fn resume<'a>(&'a self, operation: &'a str) -> BoxFuture<'a, Result<(), SessionError>> {
         Box::pin(async move {
             let Some(host) = self.host() else { return Ok(()) };
-            host.resumer().resume(&operation.into(), Involvement::Found).await.map(drop)
+            host.resumer().resume(&operation.into(), Involvement::Watches).await.map(drop)
         })
     }
 
@@ -403,9 +418,9 @@ impl Session {
         })
     }
 
-    /// Whether this session has resumed a destroy of the stack or formation with this name or id.
-    pub fn has_resumed_destroy(&self, name: &str) -> bool {
-        self.host().is_some_and(|host| host.resumer().has_resumed_destroy(name))
+    /// Whether this session has taken over an operation of this kind on the stack or formation with this name or id.
+    pub fn has_taken_over(&self, kind: OperationKind, name: &str) -> bool {
+        self.host().is_some_and(|host| host.resumer().has_taken_over(kind, name))
     }
 
     /// Call this after canceling operations under [`Need::Cancel`]. If this process is the server, it takes over those

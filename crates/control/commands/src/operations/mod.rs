@@ -9,12 +9,13 @@ pub use commands::{
 };
 
 use formwork_access::Authoriser;
+use formwork_access::authorise::Permit;
 use formwork_access::operations::{Intent, access_requests, follows, stacks_of};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_deploy::approval::{Approvals, ReviewRecord};
 use formwork_deploy::pipeline::Pipeline;
-use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::restore::{self, ReportDoc, RestoreStatus};
 use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_engine::Waiting;
@@ -174,14 +175,14 @@ impl Operations {
 
     /// The review that an operation applies. A record that cannot be read counts as none, so that it prevents no cancel.
     async fn review_of(&self, operation: &OperationRecord) -> Option<ReviewRecord> {
-        let subject = HistorySubject::About(&operation.project).key();
-        let about = self.services.reader.history_of(&operation.id, &subject).await.ok()??;
-        let id = read_entry::<Provenance>(about).ok()?.review_id?;
+        let about = Provenance::load(&*self.services.reader, &operation.project, &operation.id).await.ok()?;
+        let id = about.review_id?;
         ReviewRecord::load(&*self.services.reader, &id).await.ok()?
     }
 
     /// Asks an operation to stop, whichever process runs it; `force` also skips its rollback, and gives up its restore.
-    /// Requires the permission to start it, on each of its stacks, which its review may give.
+    /// Requires the permission to start it, on each of its stacks, which its review may give. Whoever started
+    /// it needs none, except for `force`.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
@@ -200,7 +201,11 @@ impl Operations {
             };
             let mut permits = Vec::new();
             for request in access_requests(&record, Intent::Start) {
-                permits.push(self.authoriser.permit(&starter, &request, id.as_str()).await?);
+                permits.push(if principal.actor == record.actor && !force {
+                    Permit::implied(self.authoriser.decision_record(&starter, &request, id.as_str()))
+                } else {
+                    self.authoriser.permit(&starter, &request, id.as_str()).await?
+                });
             }
             let has_ended = record.status.is_final();
             if has_ended && !(force && self.awaits_restore(&record).await?) {

@@ -19,6 +19,7 @@ mod guarded_places;
 mod hints;
 mod inferences;
 mod interrupted_renames;
+mod killed_commands;
 mod later_secrets;
 mod lifecycle;
 mod locks;

@@ -17,8 +17,7 @@ use std::sync::Arc;
 
 const BEING_CREATED: &str = "being created";
 /// The advice for an operation whose process is gone.
-const RESUMED_BY: &str =
-    "A server or the next `apply` in its project and environment resumes it, and `cancel` stops it.";
+const RESUMED_BY: &str = "A server, `cancel`, or the next `apply` in its project and environment ends it.";
 
 /// Whether an error is for a target that another operation is creating.
 pub(crate) fn is_for_creation(error: &ControlError) -> bool {
@@ -74,7 +73,7 @@ impl LockChecker {
         Ok(self.services.reader.blocker(&Locks::from_plan(plan, rows).wanted).await?)
     }
 
-    /// Whether the caller's command would resume an interrupted operation before it starts its own.
+    /// Whether the caller's command would end an interrupted operation before it starts its own.
     pub(crate) async fn would_resume(
         &self,
         principal: &Principal,

@@ -31,6 +31,7 @@ impl Starter {
         let plan = &*prepared.plan;
         let mut about =
             provenance(person_of(&*self.services.reader, principal).await?, principal, prepared, review);
+        about.is_served = self.engine.is_server();
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
         let settings = StoredSettings::new(self.services.conventions, prepared);

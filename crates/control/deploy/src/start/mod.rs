@@ -113,11 +113,11 @@ impl Starter {
         if let Some(emergency) = &facts.emergency {
             audit.extend(self.emergency_records(caller, emergency, &prepared.plan.project, &operation.id));
         }
+        prepared.notes.applied_as = request.options.is_saved().then_some(prepared.hash);
         let begin = self.begin_request(caller, prepared, facts, &operation, audit).await?;
         // Planning goes on without its client, and may have taken minutes.
         if caller.via.cutoff.is_set() {
-            let message =
-                "The credential ended or lost permissions while the plan was made. Nothing was started.";
+            let message = "The credential ended or lost permissions, or the client left, while the plan was made. Nothing was started.";
             return Err(ControlError::new(ErrorCode::Unauthorized, message));
         }
         match self.engine.begin(begin).await {

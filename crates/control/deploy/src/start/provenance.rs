@@ -41,6 +41,8 @@ pub(super) fn provenance(
         started_in: (!is_own).then_some(own),
         variables: notes.variables.clone(),
         files: notes.files.clone(),
+        is_served: false,
+        saved_plan: notes.applied_as,
         review_id: review.map(|review| review.id.clone()),
         submitted_by: review.map(|review| review.doc.submitter.name.clone()),
         approved_by: review.and_then(|review| review.doc.approver_names()),

@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 impl Operation {
     /// Asks the driver for permission to make a call, which the concurrency and rate limits govern. An operation from a
-    /// backup sends no call and so needs none. A call that the user has not confirmed is held back.
+    /// backup sends no call and so needs none. A retry that the user has not confirmed is given up.
     pub(super) fn request_permit(&mut self, now: Timestamp, key: TrackKey, pending_call: PendingCall) {
         if self.recovery.restored {
             return self.issue(now, key, pending_call);
         }
         if self.recovery.is_withheld(&self.progress, key) {
-            return self.withhold(now, key);
+            return self.abandon(now, key);
         }
         let Some(step) = self.progress.step(key.step) else { return };
         let act = Act::RequestPermit {
@@ -28,17 +28,6 @@ impl Operation {
         };
         self.live.set(&self.progress, now, key, Activity::Permit(Box::new(pending_call)));
         self.out.then.push(act);
-    }
-
-    /// Parks a step instead of making its call. A step whose call has already begun is ended instead of retried.
-    pub(super) fn withhold(&mut self, now: Timestamp, key: TrackKey) {
-        if self.progress.is_in_flight(key) {
-            return self.abandon(now, key);
-        }
-        self.live.take(key);
-        // The creates of its type must not wait for it.
-        self.end_turn(key.step);
-        self.recovery.note_parked();
     }
 
     /// Starts the call that was waiting for this permit, if it still is.

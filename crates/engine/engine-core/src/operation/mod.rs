@@ -256,13 +256,15 @@ impl Operation {
             self.dispatch_again(now, key);
             return true;
         }
-        if let Some(step) = self.schedule.next(self.has_free_permit()) {
+        if self.recovery.wind_down.is_none()
+            && let Some(step) = self.schedule.next(self.has_free_permit())
+        {
             self.begin(now, step);
             return true;
         }
-        self.advance_undo(now)
+        self.cancel_if_settled(now)
+            || self.advance_undo(now)
             || self.finish_if_done(now)
-            || self.cancel_if_parked(now)
             || self.fail_stuck_step(now)
     }
 

@@ -3,7 +3,7 @@
 use super::Operation;
 use crate::durable_state::{CancelMode, Phase, Track, TrackKey};
 use crate::live::Activity;
-use crate::unconfirmed_deletes::UnconfirmedDeletes;
+use crate::wind_down::WindDown;
 use crate::{Act, Batch, OperationSpec, PendingUndo, ReplayError, Timer, TimerKey, needed};
 use formwork_core_model::{Entry, ErrorCode, Failure, JournalEntry, RowId, Step, StepId, Timestamp, Undo};
 use std::collections::BTreeSet;
@@ -96,10 +96,13 @@ impl Operation {
         self.refused.get(&self.progress.row_id(&step.row)).cloned()
     }
 
-    /// Forbids all deletes, replacements and imports, except for the undos of these steps. Call this between
-    /// [`replay`](Self::replay) and [`resume`](Self::resume).
-    pub fn withhold_deletes(&mut self, confirmed_undos: BTreeSet<StepId>) {
-        self.recovery.unconfirmed_deletes = Some(UnconfirmedDeletes::new(confirmed_undos));
+    /// Makes the operation start nothing but the undos of these steps. `cancel_request` is the stored one, which says
+    /// whether it is forced. Call this between [`replay`](Self::replay) and [`resume`](Self::resume).
+    pub fn wind_down(&mut self, confirmed_undos: BTreeSet<StepId>, cancel_request: Option<bool>) {
+        // An operation from a backup sends no call anyway, and must read the objects of all its steps.
+        if !self.recovery.restored {
+            self.recovery.wind_down = Some(WindDown::new(&self.progress, confirmed_undos, cancel_request));
+        }
     }
 
     /// The deletes of the rollback that is due; none if no rollback is. `is_canceled` says that a cancel is requested

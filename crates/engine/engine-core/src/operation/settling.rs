@@ -47,7 +47,7 @@ impl Operation {
     }
 
     /// Requeues the steps that waited for a step's turn to end.
-    pub(super) fn end_turn(&mut self, step: StepId) {
+    fn end_turn(&mut self, step: StepId) {
         let Some(step) = self.progress.plan.step(step) else { return };
         for waiting in self.schedule.turns.end(step) {
             self.schedule.requeue(waiting);

@@ -65,11 +65,6 @@ impl Operation {
                 self.read_data(now, step);
             }
             Action::NoOp => self.settle(now, key, Outcome::NoOp),
-            Action::Forget | Action::Adopt { .. } | Action::Edit { .. }
-                if self.recovery.is_withheld(&self.progress, key) =>
-            {
-                self.withhold(now, key);
-            }
             Action::Edit { role } => {
                 let outcome = self.edits.outcome(&self.progress, step, role, self.refusal(step));
                 self.settle(now, key, outcome);

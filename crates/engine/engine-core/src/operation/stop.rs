@@ -133,9 +133,10 @@ impl Operation {
         }
     }
 
-    /// Whether a step's stack has stopped. Undos are never stopped.
+    /// Whether a step's stack, or the whole operation, has stopped. Undos are never stopped.
     pub(super) fn is_stopped(&self, key: TrackKey) -> bool {
-        !key.undo && self.stopped[self.progress.layout.stack_of(key.step)]
+        !key.undo
+            && (self.recovery.wind_down.is_some() || self.stopped[self.progress.layout.stack_of(key.step)])
     }
 
     /// Abandons the pending retries in stopped stacks.
@@ -183,12 +184,14 @@ impl Operation {
         }
     }
 
-    /// Cancels the operation if only parked steps and their dependents are left. Returns whether it has.
-    pub(super) fn cancel_if_parked(&mut self, now: Timestamp) -> bool {
+    /// Cancels an operation that only settles its calls, once it has. Returns whether it was canceled now.
+    pub(super) fn cancel_if_settled(&mut self, now: Timestamp) -> bool {
         if !self.live.is_empty() {
             return false;
         }
-        let Some(cancel) = self.recovery.cancel_of_parked(&self.progress) else { return false };
+        let Some(cancel) = self.recovery.closing_cancel(&self.progress, self.schedule.open > 0) else {
+            return false;
+        };
         self.record(now, cancel);
         self.stop_all();
         true

@@ -38,11 +38,8 @@ fn holders(run: &Run) -> [bool; 2] {
 }
 
 #[test]
-fn both_ends_of_a_move_are_in_one_commit_also_when_deletes_are_withheld() {
-    let run = resumed(&moving(), |operation| {
-        give_object(operation);
-        operation.withhold_deletes([].into());
-    });
+fn both_ends_of_a_move_are_in_one_commit() {
+    let run = resumed(&moving(), give_object);
     assert_eq!((holders(&run), run.status().0), ([false, true], OperationStatus::Succeeded));
     assert_eq!(run.units.len(), 1);
     assert!(run.provider.log.is_empty());

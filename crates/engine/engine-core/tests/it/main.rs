@@ -13,6 +13,6 @@ mod restored;
 mod runs;
 mod scheduling;
 mod support;
-mod unconfirmed_deletes;
 mod undoing;
 mod unready;
+mod wind_down;

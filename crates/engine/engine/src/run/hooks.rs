@@ -36,6 +36,14 @@ pub trait Hooks: Send + Sync + 'static {
     async fn reach(&self, _operation: &OperationId) -> Result<Reach, StoreError> {
         Ok(Reach::Project)
     }
+
+    /// Whether a server began an operation, and not a command that ran it itself.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    async fn was_served(&self, _project: &ProjectId, _operation: &OperationId) -> Result<bool, StoreError> {
+        Ok(true)
+    }
 }
 
 /// An operation that is about to finish.

@@ -14,9 +14,14 @@ pub trait Neighbours: std::fmt::Debug + Send + Sync {
 pub enum Resumption {
     /// All of it, and its rollback if one is due.
     Whole,
-    /// The steps that destroy nothing. The others are left to the next plan.
-    WithoutDeletes {
+    /// None of it: the calls that were in flight are settled, and the other steps are left to the next plan.
+    Settle {
         /// The steps whose objects its rollback may delete.
         confirmed_undos: BTreeSet<StepId>,
     },
+}
+
+impl Resumption {
+    /// Settles the calls, and deletes nothing.
+    pub const SETTLE: Self = Self::Settle { confirmed_undos: BTreeSet::new() };
 }

@@ -125,8 +125,10 @@ pub(crate) async fn load(
     let mut slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
     let attachments = PlanAttachments::take_from(&mut slots);
     let requester = Requester::resumed(attachments.parallelism);
-    if let Resumption::WithoutDeletes { confirmed_undos } = resumption {
-        operation.withhold_deletes(confirmed_undos.clone());
+    if let Resumption::Settle { confirmed_undos } = resumption {
+        let request = shared.store.reader().cancel_request(id).await;
+        operation
+            .wind_down(confirmed_undos.clone(), request.map_err(|error| LoadError::of_store(id, error))?);
     }
     let plan = Arc::clone(operation.plan());
     let parts = DriverParts {

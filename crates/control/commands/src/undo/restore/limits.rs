@@ -10,11 +10,10 @@ use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Json, Metadata,
-    Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
+    Object, Patch, Path, Plan, Planned, Row, RowRef, Segment, Step, StepId, Stored, Tree, stricter,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::stack_name;
-use formwork_engine_core::may_lose_part;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -226,6 +225,24 @@ pub(super) fn losses(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<Str
 /// Whether a property has a value other than null and false.
 fn is_set<L: Clone>(properties: &Tree<L>, name: &str) -> bool {
     !matches!(properties.at(&Path::of([name])), None | Some(Tree::Plain(Json::Null | Json::Bool(false))))
+}
+
+/// Whether a value is removed, or may lose a member or an element at any depth.
+fn may_lose_part(before: &Stored, after: Option<&Planned>) -> bool {
+    let Some(after) = after else { return !before.as_plain().is_some_and(Json::is_null) };
+    if let Some(members) = before.members() {
+        return members
+            .into_iter()
+            .any(|(name, member)| may_lose_part(&member, after.child(&Segment::Key(name)).as_ref()));
+    }
+    match (before.as_plain(), after.as_plain()) {
+        (Some(Json::Array(before)), Some(Json::Array(after))) => {
+            before.iter().any(|element| !after.contains(element))
+        }
+        // Elements with a secret or a reference cannot be compared.
+        (Some(Json::Array(before)), _) => !before.is_empty(),
+        _ => matches!(before, Stored::Array(_)),
+    }
 }
 
 /// Whether a step deletes an object, or one in a group.

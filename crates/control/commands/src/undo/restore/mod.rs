@@ -96,16 +96,25 @@ impl Restorer {
         }
     }
 
-    /// Attends the applies that this process has taken over, and those whose restore no process is going to start.
+    /// Attends the applies that this process has taken over, and those whose restore no process is going to start. It gives
+    /// up the restores of those that no server began.
     pub async fn attend_all(self: &Arc<Self>) -> Result<(), ControlError> {
         for note in RestoreNote::all(&*self.services.reader).await? {
-            if self.services.runs.handle(&note.apply).is_some()
-                || self.abandoned_apply(&note).await?.is_some()
-            {
+            let is_abandoned = self.abandoned_apply(&note).await?.is_some();
+            let about = Provenance::load(&*self.services.reader, &note.project, &note.apply).await?;
+            if about.is_served && (is_abandoned || self.services.runs.handle(&note.apply).is_some()) {
                 self.attend(&note.apply);
+            } else if is_abandoned {
+                self.give_up(&note.apply).await?;
             }
         }
         Ok(())
+    }
+
+    /// Ends the wait for the restore of one of the [abandoned](Self::abandoned) applies, which stays as it is.
+    pub async fn give_up(&self, apply: &OperationId) -> Result<(), ControlError> {
+        let report = ReportDoc::skipped("its command was interrupted, and nobody has confirmed the restore");
+        close(&*self.store, apply, &report, Vec::new()).await
     }
 
     /// Waits in a task of its own until an apply ends, and restores it if it has failed.
@@ -189,6 +198,7 @@ impl Restorer {
                 if self.services.reader.cancel_request(id).await?.is_some() {
                     return Ok(pending);
                 }
+                pending.is_due = true;
                 let done = succeeded_steps(&self.services.reader.journal(id).await?);
                 for step in
                     plan.steps.iter().filter(|step| limits::destroys(&plan, step) && !done.contains(&step.id))
@@ -208,6 +218,7 @@ impl Restorer {
                 && self.reason_to_skip(&note, &plan).await?.is_none()
             {
                 let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
+                pending.is_due = true;
                 pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
             }
             pending.deletes.retain(|delete| !is_target(&delete.type_name));

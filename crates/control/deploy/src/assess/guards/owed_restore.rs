@@ -37,7 +37,8 @@ pub(super) async fn check(
             let message =
                 format!("{subject} has failed, so this plan may show work that its restore will undo");
             let warning = Diagnostic::warning(ErrorCode::PlanOutdatedDiagnostic, Path::root(), message);
-            let hint = "a server, or the next change in its project and environment, restores it first";
+            let hint =
+                "wait for the restore. If its command was killed, repeat that or run `formwork cancel ID`";
             assessment.warn_before_start(warning.refined(ErrorCode::UnfinishedOperation).hint(hint));
         } else if prepared.needs_operation(assessor.services.conventions) {
             let error = match assessor.locks.blocker(plan, &prepared.rows).await? {

@@ -1,11 +1,13 @@
 //! Who started an operation, from where, and why.
 
+use super::{HistorySubject, read_entry};
 use formwork_core_model::{
-    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, Plan, Row, is_target_stack,
+    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, Plan, PlanHash, ProjectId, Row,
+    is_target_stack,
 };
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
-use formwork_store_core::{Reader, StoredObject};
+use formwork_store_core::{Reader, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,6 +27,11 @@ pub struct Provenance {
     /// For an operation of several formae, the file of each stack.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
+    /// Whether a server began it. Release 0.5.0 and earlier did not record that.
+    pub is_served: bool,
+    /// The hash of the saved plan that it applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saved_plan: Option<PlanHash>,
     /// The review that it applies.
     pub review_id: Option<String>,
     /// The person who submitted that review.
@@ -58,6 +65,16 @@ pub struct StartedIn {
 }
 
 impl Provenance {
+    /// The circumstances of an operation. A damaged entry counts as empty, so that it keeps no recovery from ending it.
+    pub async fn load(
+        reader: &dyn Reader,
+        project: &ProjectId,
+        operation: &OperationId,
+    ) -> Result<Self, StoreError> {
+        let entry = reader.history_of(operation, &HistorySubject::About(project).key()).await?;
+        Ok(entry.and_then(|entry| read_entry(entry).ok()).unwrap_or_default())
+    }
+
     /// The number of changes of resources in a plan, by action.
     pub fn count(plan: &Plan) -> BTreeMap<String, usize> {
         let steps = plan.steps.iter().filter(|step| !is_target_stack(&step.stack));

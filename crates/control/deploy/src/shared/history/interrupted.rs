@@ -1,6 +1,7 @@
 //! The facts by which a command decides whether, and how far, it resumes an operation whose process is gone.
 
-use crate::shared::history::{HistorySubject, Provenance, StartedIn, read_entry};
+use crate::shared::history::{Provenance, StartedIn};
+use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TypeName};
 use formwork_engine::PendingUndo;
 use formwork_services::error::ControlError;
@@ -25,19 +26,26 @@ pub struct InterruptedOperation {
     pub is_inert: bool,
     /// Whether a cancel of it is requested.
     pub is_canceled: bool,
+    /// Whether a server began it, and so would resume it.
+    pub is_served: bool,
+    /// The id of its review, or the hash of its saved plan, if applying that again goes on with it.
+    pub saved_as: Option<String>,
 }
 
 impl InterruptedOperation {
     /// Reads where an operation was started, and whether its cancellation was requested.
     pub fn load(reader: &dyn Reader, record: OperationRecord) -> BoxFuture<'_, Result<Self, ControlError>> {
         Box::pin(async move {
-            let entry = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
-            // A damaged entry records no project, and must not keep every command from starting.
-            let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
+            // A restore belongs to the command that began its apply.
+            let apply = restored_apply(&record.id).unwrap_or_else(|| record.id.clone());
+            let about = Provenance::load(reader, &record.project, &apply).await?;
             let cancel = reader.cancel_request(&record.id).await.ok().flatten();
             // `Some(true)` is a forced cancel.
             let is_inert = cancel == Some(true) || is_restored(&record);
             let is_canceled = cancel.is_some();
+            // A coding assistant cannot apply a plan twice.
+            let is_repeatable = !is_inert && !is_canceled && about.report.mcp_client.is_none();
+            let saved_as = about.review_id.or(about.saved_plan.map(|hash| hash.to_string()));
             Ok(Self {
                 record,
                 project: about.report.project,
@@ -45,6 +53,8 @@ impl InterruptedOperation {
                 started_in: about.started_in,
                 is_inert,
                 is_canceled,
+                is_served: about.is_served,
+                saved_as: saved_as.filter(|_| is_repeatable),
             })
         })
     }
@@ -65,6 +75,8 @@ impl InterruptedOperation {
 /// The rest of an interrupted operation's rollback.
 #[derive(Clone, Debug, Default)]
 pub struct PendingRollback {
+    /// For a restore: whether it has anything left to do.
+    pub is_due: bool,
     /// The steps that it undoes by a delete.
     pub steps: BTreeSet<StepId>,
     /// The objects of those steps. Targets are left out, since they are only records.

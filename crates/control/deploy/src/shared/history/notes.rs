@@ -2,7 +2,9 @@
 
 use super::leaves;
 use crate::shared::working_directory::WorkingDirectory;
-use formwork_core_model::{Json, OperationId, Path, Plan, RowId, SourceMap, SourceRange, Step, StepId};
+use formwork_core_model::{
+    Json, OperationId, Path, Plan, PlanHash, RowId, SourceMap, SourceRange, Step, StepId,
+};
 use formwork_identity::{ClientReport, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +40,9 @@ pub struct Notes {
     /// The directory in which a saved plan was made, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned_in: Option<WorkingDirectory>,
+    /// Its hash, once it is applied as a saved plan.
+    #[serde(skip)]
+    pub applied_as: Option<PlanHash>,
     pub rollback_to: Option<OperationId>,
     /// The generator, as `STACK/LABEL`, if the plan is only its rotation.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,9 +1,8 @@
-//! An interrupted operation that is resumed for a user who has not confirmed its plan (INV-35).
+//! An interrupted operation that nobody has asked to go on with (INV-35).
 
 use crate::support::{Provider, Reply, Run, World};
 use formwork_core_model::{
-    Action, Entry, IntentKind, LookupRule, OnFailure, OperationErrorCode, OperationStatus, Outcome, Patch,
-    PatchOp, Path, Planned, StepId, Stored,
+    Entry, IntentKind, LookupRule, OnFailure, OperationErrorCode, OperationStatus, Outcome, StepId,
 };
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -14,7 +13,7 @@ fn resumed(world: &World, original: &Run, entries: usize, provider: &Provider, u
     provider.attempts.clear();
     let undos: BTreeSet<StepId> = undos.iter().copied().map(StepId).collect();
     let mut run = Run::recovered_with(world, original, entries, provider, |operation| {
-        operation.withhold_deletes(undos);
+        operation.wind_down(undos, None);
     });
     run.finish();
     run
@@ -40,7 +39,7 @@ fn assert_left_to_next_plan(run: &Run) {
 }
 
 #[test]
-fn after_any_crash_the_creates_are_finished_and_nothing_is_deleted() {
+fn after_any_crash_no_step_starts_and_the_state_knows_every_object() {
     let mut world =
         World::new().on_failure(OnFailure::RollBack).with(|found| found.lookup = LookupRule::Token);
     world.create("new", &[]);
@@ -55,7 +54,8 @@ fn after_any_crash_the_creates_are_finished_and_nothing_is_deleted() {
         for provider in [&pair[0].1, after_calls] {
             let run = resumed(&world, &original, *entries, provider, &[]);
             assert!(calls(&run).iter().all(|call| *call == "create new"), "{:?}", calls(&run));
-            assert!(run.row("new").current.is_some(), "after {entries} entries");
+            let was_sent = *entries >= entries_until(&original, |entry| is_intent(entry, IntentKind::Create));
+            assert_eq!(run.row("new").current.is_some(), was_sent, "after {entries} entries");
             for label in ["front", "orders"] {
                 let exists = provider.objects.contains_key(&format!("{label}-0"));
                 assert_eq!(run.row(label).current.is_some(), exists, "`{label}` after {entries} entries");
@@ -70,47 +70,15 @@ fn after_any_crash_the_creates_are_finished_and_nothing_is_deleted() {
 }
 
 #[test]
-fn a_replacement_is_finished_only_if_its_object_is_already_deleted() {
+fn an_update_is_neither_started_nor_sent_again() {
     let mut world = World::new().with(|found| found.lookup = LookupRule::Token);
-    let row = world.existing("a", json!({"name": "a"}));
-    world.delete("a", &row, &[]).action = Action::Delete { replacing: true };
-    world.update("a", &row, json!({"name": "b"}), &[0]).action = Action::Replace;
+    let row = world.existing("a", json!({"superuser": false}));
+    world.update("a", &row, json!({"superuser": true}), &[]);
     let original = world.run(Provider::from_world(&world));
-
-    let untouched = resumed(&world, &original, 1, &Provider::from_world(&world), &[]);
-    assert_eq!(calls(&untouched), Vec::<&str>::new());
-    assert_left_to_next_plan(&untouched);
-
-    let deleting = entries_until(&original, |entry| is_intent(entry, IntentKind::Delete));
-    let finished = resumed(&world, &original, deleting, &Provider::default(), &[]);
-    assert_eq!(calls(&finished), ["create a"]);
-    assert_eq!(finished.status(), (OperationStatus::Succeeded, None));
-}
-
-#[test]
-fn an_update_that_may_remove_a_part_is_not_started() {
-    let before = json!({"columns": ["id", "paid"], "tags": {"team": "shop"}});
-    for (after, is_known, is_started) in [
-        (json!({"columns": ["id", "paid", "sent"], "tags": {"team": "blog"}}), true, true),
-        (json!({"columns": ["id", "paid", "sent"], "tags": {"team": "blog"}}), false, false),
-        (json!({"columns": ["id"], "tags": {"team": "shop"}}), true, false),
-        (json!({"columns": ["id", "paid"], "tags": {}}), true, false),
-    ] {
-        let change = PatchOp {
-            path: Path::of(["table"]),
-            before: Some(Stored::Plain(before.clone())),
-            after: Some(Planned::Plain(after.clone())),
-            drift: false,
-            immutable: false,
-            place: None,
-        };
-        let mut world = World::new();
-        let row = world.existing("a", json!({"table": before}));
-        world.update("a", &row, json!({"table": after}), &[]).patch =
-            if is_known { Patch::Final(vec![change]) } else { Patch::AtRuntime };
-        let original = world.run(Provider::from_world(&world));
-        let run = resumed(&world, &original, 1, &Provider::from_world(&world), &[]);
-        assert_eq!(calls(&run) == ["update a"], is_started, "{after}");
+    for entries in [1, entries_until(&original, |entry| is_intent(entry, IntentKind::Update))] {
+        let run = resumed(&world, &original, entries, &Provider::from_world(&world), &[]);
+        assert_eq!(calls(&run), Vec::<&str>::new());
+        assert_left_to_next_plan(&run);
     }
 }
 

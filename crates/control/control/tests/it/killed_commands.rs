@@ -1,0 +1,180 @@
+//! A server only settles the operation of a killed command, and the next plan does the rest (INV-35).
+
+use crate::Paused;
+use crate::effects::{allow, with};
+use crate::generators::{add_generator, generated, rotation, stack, things};
+use crate::world::{World, open};
+use formwork_control::{
+    ApplyForma, Control, ControlOptions, DestroyForma, DestroySelector, OutsideTypes, PluginTypes,
+    RequestOptions, RestoreStatus,
+};
+use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId};
+use formwork_engine::EngineOptions;
+use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
+use formwork_store::{MemOptions, MemStore};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A world whose operations run in a command, and the server that follows it.
+struct Scene {
+    world: World,
+    server: Arc<Control>,
+}
+
+impl Scene {
+    async fn with(forma: Json) -> Self {
+        let (provider, plugins) = things();
+        let clock = Arc::new(Paused(tokio::time::Instant::now()));
+        let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+        let same = PluginTypes {
+            catalog: plugins.catalog.clone(),
+            served: plugins.served.clone(),
+            ..PluginTypes::default()
+        };
+        let (server, admin, project) = open("things", store.clone(), clock.clone(), same).await;
+        let engine = EngineOptions { is_server: false, ..EngineOptions::new("command".into()) };
+        let options = ControlOptions { limits: formwork_formation::Limits::default(), engine };
+        let types = OutsideTypes { plugins, ..OutsideTypes::default() };
+        let key = InstanceKey::from_bytes([3; 32]);
+        let control = Control::open_with(store, key, clock, options, types).await.unwrap();
+        let world = World { control, admin, project, provider };
+        world.apply(forma).await.unwrap();
+        Self { world, server }
+    }
+
+    async fn start(&self, request: ApplyForma) -> OperationId {
+        self.world.control.formae.apply(&self.world.admin, request).await.unwrap().operation.unwrap()
+    }
+
+    /// Kills the command once the calls that can be made are in flight, and lets the server end its operation.
+    async fn kill(&mut self, operation: &OperationId) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        self.world.control.instance.shutdown(Duration::ZERO).await;
+        self.world.control = self.server.clone();
+        self.server.instance.recover(&|_| true).await.unwrap();
+        self.server.operations.wait(operation).await.unwrap();
+        let record = self.server.operations.record(&self.world.admin, operation).await.unwrap();
+        assert_eq!(record.failure.unwrap().code, ErrorCode::Canceled.as_str());
+    }
+
+    /// A property of each object, by the order of their names.
+    fn values(&self, property: &str) -> Json {
+        self.world.provider.objects().values().map(|object| object[property].clone()).collect()
+    }
+
+    async fn assert_applied(&self, forma: Json) {
+        let planned = self.server.formae.plan(&self.world.admin, &self.world.request(forma)).await.unwrap();
+        assert!(!planned.changes_anything() && planned.drift.is_empty(), "{:#?}", planned.plan);
+    }
+}
+
+/// The things `first` and `second`, which depends on it, with one value.
+fn pair(value: &Json) -> Json {
+    let declared = stack("a", &[("first", value.clone()), ("second", value.clone())]);
+    let first = json!([{ "$res": true, "$label": "first", "$type": "MEM::Test::Thing", "$stack": "a" }]);
+    with(declared, "/Resources/1/DependsOn", first)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reverted_release_starts_no_further_step() {
+    for (how, first) in [(How::Hang, 1), (How::DoneAndHang, 2)] {
+        let mut scene = Scene::with(pair(&json!(1))).await;
+        scene.world.provider.next(Operation::Update, "first", how);
+        let release = scene.start(scene.world.request(pair(&json!(2)))).await;
+        scene.kill(&release).await;
+        assert_eq!(scene.values("value"), json!([first, 1]));
+
+        scene.world.apply(pair(&json!(1))).await.unwrap();
+        assert_eq!(scene.values("value"), json!([1, 1]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_server_deletes_nothing_for_a_killed_destroy() {
+    let mut scene = Scene::with(pair(&json!(1))).await;
+    let World { control, admin, provider, .. } = &scene.world;
+    provider.next(Operation::Delete, "second", How::DoneAndHang);
+    let request = DestroyForma {
+        project_id: None,
+        what: DestroySelector::Stack("a".to_owned()),
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let destroy = control.formae.destroy(admin, &request).await.unwrap().operation.unwrap();
+    scene.kill(&destroy).await;
+    assert_eq!(scene.world.provider.names(), ["first"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_server_does_not_restore_a_killed_apply() {
+    let mut scene = Scene::with(pair(&json!(1))).await;
+    scene.world.provider.next(Operation::Update, "first", How::DoneAndHang);
+    let mut request = scene.world.request(pair(&json!(2)));
+    request.options.restores = true;
+    let apply = scene.start(request).await;
+    scene.kill(&apply).await;
+    // The command's claim on the restore runs out.
+    tokio::time::sleep(2 * crate::MINUTE).await;
+    scene.server.instance.recover(&|_| true).await.unwrap();
+    let report = scene.server.instance.restore_report(&apply).await.unwrap().unwrap();
+    assert_eq!((report.status, scene.values("value")), (RestoreStatus::Skipped, json!([2, 1])));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_plan_finishes_a_replacement_whose_old_object_is_gone() {
+    let fixed = |value: i32| with(pair(&json!(1)), "/Resources/0/Properties/fixed", value.into());
+    let mut scene = Scene::with(fixed(1)).await;
+    scene.world.provider.next(Operation::Delete, "first", How::DoneAndHang);
+    let apply = scene.start(scene.world.request(fixed(2))).await;
+    scene.kill(&apply).await;
+    assert_eq!(scene.world.provider.names(), ["second"]);
+
+    scene.world.apply(fixed(2)).await.unwrap();
+    assert_eq!(scene.values("fixed"), json!([2, null]));
+    scene.assert_applied(fixed(2)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_plan_finishes_a_rotation_with_the_stored_value() {
+    let declared = add_generator(pair(&generated()), &json!({}));
+    for (how, is_repeated) in [(How::Hang, false), (How::DoneAndHang, false), (How::DoneAndHang, true)] {
+        let mut scene = Scene::with(declared.clone()).await;
+        let old = scene.values("value");
+        scene.world.provider.next(Operation::Update, "first", how.clone());
+        let rotated = scene.world.control.formae.rotate(&scene.world.admin, &rotation()).await.unwrap();
+        scene.kill(&rotated.operation.unwrap()).await;
+        let halfway = scene.values("value");
+        assert_eq!(halfway[1], old[1]);
+
+        if is_repeated {
+            let rotated = scene.server.formae.rotate(&scene.world.admin, &rotation()).await.unwrap();
+            scene.world.succeeds(&rotated.operation.unwrap()).await;
+        } else {
+            scene.world.apply(declared.clone()).await.unwrap();
+        }
+        let new = scene.values("value");
+        assert!(new[0] == new[1] && new != old, "{how:?}");
+        assert!(matches!(how, How::Hang) || new[0] == halfway[0], "repeated: {is_repeated}");
+        scene.assert_applied(declared.clone()).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn whoever_started_an_operation_may_cancel_it_without_a_permission() {
+    let scene = Scene::with(pair(&json!(1))).await;
+    let World { control, provider, .. } = &scene.world;
+    provider.next(Operation::Update, "first", How::Slow(Duration::from_secs(5)));
+    let starter = scene.world.caller("bob", &[allow("stacks:*", "stack:*"), allow("stacks:*", "target:*")]);
+    let applied = control.formae.apply(&starter, scene.world.request(pair(&json!(2)))).await.unwrap();
+    let operation = applied.operation.unwrap();
+    provider.saw(Operation::Update, "first").await;
+
+    let demoted = scene.world.caller("bob", &[allow("stacks:ListStacks", "stack:*")]);
+    let forced = control.operations.cancel(&demoted, &operation, true).await;
+    assert_eq!(forced.unwrap_err().code, ErrorCode::Forbidden);
+    control.operations.cancel(&demoted, &operation, false).await.unwrap();
+    control.operations.wait(&operation).await.unwrap();
+    assert_eq!(scene.values("value"), json!([2, 1]));
+}
