@@ -46,6 +46,16 @@ pub(super) fn in_text(source: &str) -> Mentions {
     mentions
 }
 
+/// Whether a rule reads the properties that a change declares.
+pub(super) fn reads_new_values(source: &str) -> bool {
+    let (mut tokens, _) = tokenize(source);
+    tokens.retain(|token| !token.kind.is_trivia());
+    tokens.windows(2).any(|pair| {
+        matches!(pair[0].kind, TokenKind::Dot | TokenKind::QuestionDot)
+            && matches!(pair[1].span.text(source), "after" | "get" | "isKnown" | "isSecret")
+    })
+}
+
 /// Adds a path with dots. All indices count as one.
 pub(super) fn add_path(mentions: &mut Mentions, path: &str) {
     if mentions.paths.len() < MAX_PATHS && path.len() <= MAX_PATH_LENGTH {

@@ -69,6 +69,10 @@ impl RuleEngine for PklRules {
         }
         let mut settings: RuleSettings = from_tree(&tree).map_err(|error| error.to_string())?;
         settings.description = shortened(&settings.description);
+        // A rule for everything, such as a freeze, must stop a destroy too. A delete has no new values to judge.
+        if settings.types.is_empty() && settings.actions.is_empty() && !mentions::reads_new_values(source) {
+            settings.actions = ["create", "update", "replace", "adopt", "delete"].map(str::to_owned).into();
+        }
         Ok(Box::new(Rule { evaluator, settings, checks, mentions }))
     }
 

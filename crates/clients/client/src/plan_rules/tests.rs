@@ -208,3 +208,19 @@ fn production_is_recognised_by_its_name_its_environment_or_its_guard() {
     }
     assert_eq!(kinds(source, &[deleted]), []);
 }
+
+#[test]
+fn a_rule_without_types_and_actions_judges_deletes_unless_it_reads_new_values() {
+    for (body, expected) in [
+        (r#"check = (c) -> "frozen""#, true),
+        (r#"checkPlan = (all) -> "frozen until.after the release" // c.get("a")"#, true),
+        (r#"check = (c) -> if (c.before.isEmpty) null else "frozen""#, true),
+        (r#"check = (c) -> if (c.get("owner") == null) "no owner" else null"#, false),
+        (r#"check = (c) -> "\(c.after.length) properties""#, false),
+        ("types { \"A::*\" }\ncheck = (c) -> \"frozen\"", false),
+        ("actions { \"create\" }\ncheck = (c) -> \"frozen\"", false),
+    ] {
+        let loaded = patient().load(&rule(body)).expect("a rule");
+        assert_eq!(loaded.settings().actions.contains(&"delete".to_owned()), expected, "{body}");
+    }
+}
