@@ -57,6 +57,11 @@ impl Suggest {
         best.map(|(_, candidate)| candidate)
     }
 
+    /// Whether two names differ by at most one letter, or by a swap of two. `min_size` is only near `max_size`.
+    pub fn is_typo(wrong: &str, name: &str) -> bool {
+        strsim::osa_distance(&fold(wrong), &fold(name)) <= 1
+    }
+
     /// The hint that names the nearest candidate.
     pub fn hint<'c>(&mut self, wrong: &str, candidates: impl IntoIterator<Item = &'c str>) -> Option<String> {
         self.nearest(wrong, candidates).map(|name| format!("did you mean `{name}`?"))

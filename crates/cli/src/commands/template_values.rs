@@ -30,6 +30,7 @@ pub(super) fn template_parameters(
     // Fail if a sandbox hides an environment variable, so that a parameter would silently get its default.
     variables.check_none_withheld(property, |_| false)?;
     if !document.is_null() {
+        variables.check_spelling(property, |_| false)?;
         variables.warn_of_unused(&context(), "the template has no such parameter", |_| false);
     }
     let known = variables.values().filter(|(name, _)| variables.is_declared(name));

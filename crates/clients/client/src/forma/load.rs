@@ -105,6 +105,7 @@ fn evaluate_among(
     if let Some(shared) = shared {
         shared.add(&host, &variables, properties, result.as_ref().ok().map(|evaluated| &evaluated.forma));
     } else if result.is_ok() {
+        variables.check_spelling(properties, |name| host.asked_for(name))?;
         variables.warn_of_unused(context, reason, |name| host.asked_for(name));
     } else {
         variables.warn_of_misspelt(context, reason, |name| host.asked_for(name));

@@ -4,7 +4,7 @@ use super::host::FormaHost;
 use super::properties::described;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
-use crate::error::AllError;
+use crate::error::{AllError, FileError};
 use crate::settings::Assignment;
 use formwork_core_model::Suggest;
 use formwork_forma::Forma;
@@ -18,6 +18,8 @@ pub(super) struct SharedVariables {
     known: BTreeSet<String>,
     /// Whether a forma uses a variable, by its file and its key there.
     of_files: BTreeMap<(PathBuf, String), bool>,
+    /// The errors for those of them that are typos, unless another forma uses them.
+    typos: BTreeMap<(PathBuf, String), FileError>,
 }
 
 impl SharedVariables {
@@ -35,20 +37,25 @@ impl SharedVariables {
         self.known.extend(flags.iter().map(|flag| flag.name.clone()).filter(|name| is_used(name)));
         for (name, given) in variables.iter() {
             let Some(file) = given.file else { continue };
-            *self.of_files.entry((file.to_owned(), given.key.clone())).or_default() |= is_used(name);
+            let key = (file.to_owned(), given.key.clone());
+            self.typos.extend(variables.misspelt(name, flags).map(|error| (key.clone(), error)));
+            *self.of_files.entry(key).or_default() |= is_used(name);
         }
     }
 
-    /// Warns of the unused variables of files, and rejects an unused flag. Unless every evaluation `is_complete`, a forma
+    /// Warns of the unused variables of files, and rejects a typo and an unused flag. Unless every evaluation `is_complete`, a forma
     /// may yet read a name, so only one that resembles a known name counts.
     pub(super) fn check(
-        &self,
+        &mut self,
         context: &Context,
         flags: &[Assignment],
         is_complete: bool,
     ) -> Result<(), AllError> {
         let nearest = |name: &str| Suggest::default().nearest(name, self.known.iter().map(String::as_str));
-        for ((file, name), _) in self.of_files.iter().filter(|(_, is_used)| !**is_used) {
+        for (key @ (file, name), _) in self.of_files.iter().filter(|(_, is_used)| !**is_used) {
+            if let Some(error) = self.typos.remove(key) {
+                return Err(AllError::Whole(Box::new(error.into())));
+            }
             let near = nearest(name);
             if is_complete || near.is_some() {
                 context.notify(Notice::IgnoredVariable {

@@ -243,6 +243,27 @@ impl<'a> Variables<'a> {
         self.declared.iter().any(|declared| declared == name)
     }
 
+    /// The error for a variable of a file whose name is a typo for a declared one that gets no value. Any other unused name
+    /// may be meant for another forma or template.
+    pub(super) fn misspelt(&self, name: &str, flags: &[Assignment]) -> Option<FileError> {
+        let given = self.found.get(name).filter(|_| !self.is_declared(name))?;
+        let has_value = |own: &str| self.found.contains_key(own) || flags.iter().any(|flag| flag.name == own);
+        let meant = Suggest::default()
+            .nearest(name, self.declared.iter().map(String::as_str))
+            .filter(|meant| Suggest::is_typo(name, meant) && !has_value(meant))?;
+        let problem = format!("`{name}` is not a variable, and `{meant}` gets no value. Correct the name, or set `{meant}` too");
+        Some(FileError::invalid(given.file?, problem))
+    }
+
+    /// Checks that no variable would take its default because of a typo in a file.
+    ///
+    /// # Errors
+    /// A name that was not read is one letter away from such a variable.
+    pub fn check_spelling(&self, flags: &[Assignment], was_read: impl Fn(&str) -> bool) -> Result<(), LoadError> {
+        let error = self.found.keys().filter(|name| !was_read(name)).find_map(|name| self.misspelt(name, flags));
+        error.map_or(Ok(()), |error| Err(error.into()))
+    }
+
     /// Warns of the variables of files that are neither declared nor read. They are not errors, since several formae or
     /// templates may share a file. Environment variables apply to all of them, and are never reported.
     pub fn warn_of_unused(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {

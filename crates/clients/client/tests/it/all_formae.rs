@@ -186,6 +186,24 @@ fn a_destroy_passes_over_a_consumer_that_was_never_applied() {
 }
 
 #[test]
+fn a_typo_in_a_shared_file_fails_unless_another_forma_has_that_variable() {
+    in_empty_home("all_formae::a_typo_in_a_shared_file_fails_unless_another_forma_has_that_variable", || {
+        let forma = fs::read_to_string("main.pkl").unwrap();
+        fs::write("main.pkl", forma.replace("name: String", "name: String = \"shop\"")).unwrap();
+        fs::write("other.pkl", forma.replace("name", "names")).unwrap();
+        fs::write("values.yaml", "names: blog\n").unwrap();
+        let check = |listed: &serde_json::Value| {
+            let var_files = ["values.yaml".into()];
+            let input = AllInput { var_files: &var_files, ..AllInput::default() };
+            check_all(&context_with(listed, Arc::default()), input).map(drop)
+        };
+        check(&json!(["main.pkl", "other.pkl"])).unwrap();
+        let error = check(&json!(["main.pkl"])).unwrap_err().to_string();
+        assert!(error.contains("`names` is not a variable"), "{error}");
+    });
+}
+
+#[test]
 fn a_variable_is_a_mistake_only_if_no_forma_knows_it() {
     in_empty_home("all_formae::a_variable_is_a_mistake_only_if_no_forma_knows_it", || {
         declare("db", "1");

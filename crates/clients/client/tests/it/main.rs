@@ -90,6 +90,24 @@ fn a_forma_is_evaluated_and_its_notices_reach_the_observer() {
 }
 
 #[test]
+fn a_typo_in_a_variable_file_fails_only_if_its_variable_gets_no_value() {
+    in_empty_home("a_typo_in_a_variable_file_fails_only_if_its_variable_gets_no_value", || {
+        let declared = "name: String = \"shop\"\n  maxSize: Int = 1";
+        fs::write("main.pkl", FORMA.replace("name: String", declared)).unwrap();
+        let context = Context::new(Arc::new(Recorder::default()));
+        let with = |text: &str, flags: &[&str]| {
+            fs::write("values.yaml", text).unwrap();
+            load(&context, &["values.yaml".into()], flags).map(drop).map_err(|error| error.to_string())
+        };
+        let error = with("nmae: blog\n", &[]).unwrap_err();
+        assert!(error.contains("`nmae` is not a variable, and `name` gets no value"), "{error}");
+        assert_eq!(with("nmae: blog\n", &["name"]), Ok(()));
+        assert_eq!(with("nmae: blog\nname: blog\n", &[]), Ok(()));
+        assert_eq!(with("minSize: 1\nregion: eu\n", &[]), Ok(()));
+    });
+}
+
+#[test]
 fn errors_come_back_as_data() {
     in_empty_home("errors_come_back_as_data", || {
         let context = Context::new(Arc::new(Recorder::default()));
