@@ -23,8 +23,8 @@ pub(super) fn mark(input: &FormaPlanInput, plan: &mut Plan) {
     for step in &mut plan.steps {
         let sends = matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Record);
         if sends && declared.contains(&key_of(step)) {
-            let object = step.row.existing().and_then(|id| rows.get(id)?.current.as_ref());
-            PatchMark::record(step, object);
+            let row = step.row.existing().and_then(|id| rows.get(id).copied());
+            PatchMark::record(step, row);
         }
     }
 }

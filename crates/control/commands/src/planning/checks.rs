@@ -2,6 +2,7 @@
 
 use super::FormaPlanner;
 use super::drift::drift_error;
+use super::generators::patched_users;
 use super::options::PlanOptions;
 use super::shared_targets::shared_targets;
 use super::takeovers::{Confirmation, unconfirmed_deletes};
@@ -95,12 +96,16 @@ impl FrontEndChecks for CommandChecks<'_> {
         }
     }
 
-    /// Refuses a plan that deletes an object which an undo has kept.
+    /// Refuses a plan that deletes an object which an undo has kept, or whose rotation would skip a user.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
+        // An undo returns to an earlier value, and has its own rules for patches.
+        if matches!(self.command(), PlannedCommand::Apply | PlannedCommand::Rotate { .. }) {
+            Box::pin(patched_users::check(&self.planner.services, context, assessment)).await?;
+        }
         if !self.options.confirms_kept_deletes {
             return Ok(());
         }

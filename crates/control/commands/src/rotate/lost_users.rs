@@ -1,11 +1,10 @@
-//! Finds the users of a generator whose replacement has stopped between its delete and its create, or whose secret a patch
-//! has replaced. The state no longer has their declarations, so no rotation reaches them.
+//! Finds the users of a generator whose replacement has stopped between its delete and its create.
+//! The state no longer has their declarations, so no rotation reaches them.
 
 use crate::formae::Formae;
 use crate::records::stacks::{all_stacks, name_of_stack};
-use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row, mask};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row};
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
 
 impl Formae {
@@ -46,27 +45,6 @@ impl Formae {
             let warning = Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);
             warnings.push(warning.hint("to create it again, apply the forma that declares it"));
         }
-        for row in self.services.reader.rows(&generator.stack).await? {
-            if has_patched_secret(&row) && !row.references.contains(&generator.id) {
-                let message = format!(
-                    "`{}` has a patched secret, so it does not get the new value of `{}` even if its source uses that",
-                    row.label, generator.label
-                );
-                let warning =
-                    Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);
-                let flag = formwork_rules::shell_word(row.label.as_str());
-                warnings
-                    .push(warning.hint(format!("to end the patch, apply its forma with `--force={flag}`")));
-            }
-        }
         Ok(warnings)
     }
-}
-
-/// Whether a patch has replaced one of a row's secrets. The row does not record where that came from.
-fn has_patched_secret(row: &Row) -> bool {
-    let (Some(mark), Some(object)) = (PatchMark::from_metadata(row.declared_metadata()), &row.current) else {
-        return false;
-    };
-    mark.properties(&object.sent).iter().any(|property| property.before == mask())
 }

@@ -8,6 +8,7 @@ mod keepers;
 mod new_bindings;
 pub(crate) mod obstacles;
 mod own_login;
+pub(super) mod patched_users;
 mod readers;
 mod replacements;
 mod rotating;

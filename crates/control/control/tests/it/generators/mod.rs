@@ -1,6 +1,7 @@
 //! Generated secrets and their rotation (INV-43).
 
 mod list;
+mod patched_users;
 mod postponed;
 mod publishing;
 mod relabelled;
@@ -536,20 +537,4 @@ fn formaes_json_for_generators_is_refused_and_never_sent_as_data() {
         let error = wire::from_json(document, &"p".into()).err();
         assert!(matches!(error, Some(wire::WireError::Value { path, .. }) if path.ends_with(place)));
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_rotation_warns_of_a_secret_that_a_patch_has_replaced() {
-    let world = applied(&json!({})).await;
-    let mut patch = world.request(stack("a", &[("url", json!("temporary"))]));
-    patch.mode = formwork_core_model::Mode::Patch;
-    let operation = world.control.formae.apply(&world.admin, patch).await.unwrap().operation.unwrap();
-    assert_eq!(status(&world, &operation).await, OperationStatus::Succeeded);
-
-    let request = Rotate { simulate: true, ..rotation() };
-    let warnings = world.control.formae.rotate(&world.admin, &request).await.unwrap().planned.warnings;
-    assert!(
-        warnings.iter().any(|warning| warning.message.starts_with("`url` has a patched secret")),
-        "{warnings:?}"
-    );
 }

@@ -4,11 +4,12 @@
 //! keeps it, and one from the source has none.
 
 use super::merge::Merge;
+use crate::IgnoredChanges;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::reserved::PATCH;
 use formwork_core_model::{
-    Amend, Amendment, DriftedProperty, Json, Lifecycle, Metadata, Object, Path, Planned, Segment, Step,
-    Stored, amend, mask, same,
+    Amend, Amendment, DriftedProperty, Json, Lifecycle, Metadata, Path, Planned, Row, RowId, Segment, Step,
+    Stored, StoredLeaf, amend, mask, same,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -35,6 +36,9 @@ struct PatchedValue {
     /// Whether the object had the value already, so that the patch only kept it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_manual: bool,
+    /// If the old value had a secret: the rows that it took secrets from. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sources: Option<BTreeSet<RowId>>,
 }
 
 /// A property that patches have changed, with secrets masked.
@@ -74,8 +78,9 @@ impl PatchMark {
         self.values.iter().any(|value| !value.is_manual && path.contains(&value.path))
     }
 
-    /// Adds the changes of a patch's step to its mark. `object` is that of its row.
-    pub fn record(step: &mut Step, object: Option<&Object>) {
+    /// Adds the changes of a patch's step to its mark. `row` is the step's, if it exists.
+    pub fn record(step: &mut Step, row: Option<&Row>) {
+        let object = row.and_then(|row| row.current.as_ref());
         let Some(after) = &step.after else { return };
         let mut mark = Self::from_metadata(&step.metadata).unwrap_or_default();
         let patch = mark.numbers().last().map_or(1, |last| last.saturating_add(1));
@@ -99,7 +104,10 @@ impl PatchMark {
                     value.patch = patch;
                     value.is_manual &= is_manual;
                 }
-                None => mark.values.push(PatchedValue { path, before, patch, is_manual }),
+                None => {
+                    let sources = row.map(|row| secret_sources(row, &path));
+                    mark.values.push(PatchedValue { path, before, patch, is_manual, sources });
+                }
             }
         }
         let shown = after.masked();
@@ -107,10 +115,24 @@ impl PatchMark {
             if has_secret_at(&shown, &value.path) && !value.before.is_null() {
                 value.before = mask();
             }
+            value.sources.take_if(|_| !has_secret(&value.before));
         }
         // A patch can take back an earlier one.
         mark.values.retain(|value| value.differs_in(&shown));
         mark.write_to(&mut step.metadata);
+    }
+
+    /// Whether a patch has replaced a secret that its row took from one of the `sources`. An ignored one does not count, since
+    /// no new value would reach it anyway. `guess` decides for a patch whose sources were not recorded.
+    pub fn has_replaced_secret_of(&self, row: &Row, sources: &BTreeSet<RowId>, guess: bool) -> bool {
+        let Some(object) = &row.current else { return false };
+        let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
+        let ignored = ignored.map(|ignored| ignored.paths_in(&object.sent)).unwrap_or_default();
+        let secrets = self.values.iter().filter(|value| has_secret(&value.before));
+        secrets.filter(|value| !ignored.iter().any(|path| path.contains(&value.path))).any(|value| {
+            let Some(former) = &value.sources else { return guess };
+            !(former - &secret_sources(row, &value.path)).is_disjoint(sources)
+        })
     }
 
     /// The patched properties of an object that was last `sent` these.
@@ -240,6 +262,20 @@ impl Earlier {
             ));
         }
     }
+}
+
+/// The rows whose secrets a row was sent at or below a path. Those in a text may be of any row that it refers to.
+fn secret_sources(row: &Row, path: &Path) -> BTreeSet<RowId> {
+    let mut sources = BTreeSet::new();
+    let sent = row.current.as_ref().and_then(|object| object.sent.at(path)).unwrap_or_default();
+    sent.for_each_leaf(&mut |_, leaf| match leaf {
+        StoredLeaf::Held { row: source, .. } => sources.extend([source.clone()]),
+        StoredLeaf::Digest(_) if row.declared_metadata().texts_slot().is_some() => {
+            sources.extend(row.references.iter().cloned());
+        }
+        _ => {}
+    });
+    sources
 }
 
 /// Whether a planned value is known to equal a stored one. An absent value counts as null.
