@@ -70,11 +70,12 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Whether the error of a successful operation says that it could not delete a removed resource. Its command then fails.
+/// Whether the error of a successful operation says that it could not delete a removed resource, or that a plugin has dropped
+/// a declared value. Its command then fails.
 /// The old object of a replacement does not count: the API specifies that its disposal fails no deploy.
-pub(crate) fn has_failed_removal(error: &ErrorDetail) -> bool {
+pub(crate) fn fails_command(error: &ErrorDetail) -> bool {
     error.code == ErrorCode::FormationDeleteFailed.as_str()
-        || error.meta.as_ref().is_some_and(|meta| meta.get("failed_removals").is_some())
+        || error.meta.as_ref().is_some_and(|meta| meta.get("failed_removals").or(meta.get("dropped_values")).is_some())
 }
 
 /// Prints a usage error or a help text, and returns its exit code.

@@ -336,7 +336,11 @@ macro_rules! with_error_codes {
             HandlersBusy = "HANDLERS_BUSY" refines RateLimited;
             /// A stack that was applied from this file is no longer declared.
             StackLeftBehind = "stack-left-behind" refines LooksRenamed;
-            /// A destroy leaves resources that the forma does not declare.
+            /// A plugin has dropped a declared value.
+            ValueDropped = "value-dropped" refines InvalidValue;
+            /// A destroy leaves resources that its file has applied.
+            DestroyIncomplete = "destroy-incomplete" refines BlockedDeletion;
+            /// A plan keeps resources that it was not asked to delete.
             ResourcesRemain = "resources-remain" refines BlockedDeletion;
             /// A delete would take along a resource that is still declared.
             DeclaredContents = "declared-contents" refines BlockedDeletion;

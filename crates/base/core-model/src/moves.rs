@@ -108,6 +108,7 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         let key = InstanceKey::from_bytes([7; 32]);

@@ -84,9 +84,15 @@ pub struct Object {
     /// The properties that a reconciled forma omits, and that had no value after its apply. A value in one is drift.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unset: Vec<Arc<str>>,
+    /// The properties that the last write sent, and that reads then confirmed to be missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<Arc<str>>,
 }
 
 impl Object {
+    /// The member of a write's response in which the engine lists the [`dropped`](Self::dropped) properties.
+    pub const DROPPED: &str = "$dropped";
+
     /// This object, and then those that one of its responses lists. A row does not record whether it is a group, so
     /// only the catalog can rule out an ordinary property with the name of that list.
     pub fn objects_in<'a>(&'a self, response: &'a Stored) -> Vec<RowObject<'a>> {

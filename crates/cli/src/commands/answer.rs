@@ -77,7 +77,7 @@ pub(super) fn exit_code(
     error: Option<&formwork_api::ErrorDetail>,
 ) -> Exit {
     match (succeeded, error.map(|error| error.code.as_str())) {
-        (true, _) if error.is_some_and(crate::exit::has_failed_removal) => Exit::Failed,
+        (true, _) if error.is_some_and(crate::exit::fails_command) => Exit::Failed,
         (true, _) => Exit::Done,
         (false, Some("DRIFTED")) => Exit::Drifted,
         (false, Some("CANCELED")) if session.was_interrupted() => Exit::Interrupted,

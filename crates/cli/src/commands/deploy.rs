@@ -8,7 +8,7 @@ use crate::args::{
     UpdateFormation,
 };
 use crate::error::CommandError;
-use crate::exit::{Exit, has_failed_removal};
+use crate::exit::{Exit, fails_command};
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::{Session, Stopping};
 use crate::ui::activity::{self, Phase};
@@ -140,7 +140,7 @@ async fn follow_deploy(
     let outcome: Outcome = decode(&payload)?;
     if !outcome.failed() {
         // A deploy that succeeded still exits with 1 if it could not delete a resource that the template has dropped.
-        let Some(error) = outcome.error.filter(has_failed_removal) else { return Ok(Exit::Done) };
+        let Some(error) = outcome.error.filter(fails_command) else { return Ok(Exit::Done) };
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
         return Ok(Exit::Failed);
     }
@@ -284,7 +284,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
     let outcome: Outcome = decode(&payload)?;
-    let has_failed = outcome.failed() || outcome.error.as_ref().is_some_and(has_failed_removal);
+    let has_failed = outcome.failed() || outcome.error.as_ref().is_some_and(fails_command);
     Ok(if has_failed { Exit::Failed } else { Exit::Done })
 }
 

@@ -26,7 +26,7 @@ mod formation_name;
 mod graph;
 mod history;
 mod import;
-mod incomplete_rollback;
+mod incomplete;
 mod install_locked;
 mod kubernetes;
 mod language;

@@ -6,7 +6,7 @@ use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
 use super::apply_report::{ApplyReport, PlannedStacks};
 use super::deploy::{follow_to_end, unknown_outcomes};
-use super::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
+use super::incomplete::{fail_if_incomplete, why_incomplete};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;
@@ -453,16 +453,16 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
     if !confirm_before_merge(&review)? {
         return Err(CommandError::Argument("the review was not applied".to_owned()));
     }
-    let rollback = review.answer.as_ref().filter(|_| review.command == "rollback");
-    let incomplete = rollback.map(decode::<FormaResult>).transpose()?.filter(is_incomplete_rollback);
-    let warnings = incomplete.map(|planned| planned.plan.warnings);
+    let planned = review.answer.as_ref().and_then(|answer| decode::<FormaResult>(answer).ok());
+    let incomplete = planned.as_ref().and_then(why_incomplete);
+    let warnings = planned.filter(|_| incomplete.is_some()).map(|planned| planned.plan.warnings);
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     if let Some(warnings) = &warnings {
         error::print_details_in(warnings, Severity::Warning, &Arc::default());
     }
     let exit = follow_applied(session, id, &response).await?;
-    Ok(if warnings.is_some() { fail_as_incomplete(exit) } else { exit })
+    Ok(fail_if_incomplete(exit, incomplete))
 }
 
 /// Finishes the operation of a review, if its command was killed. Returns `None` if there is no such operation.

@@ -129,6 +129,7 @@ pub(crate) fn object_of(
         drifted_since: None,
         kept_marks: std::collections::BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty,
     }
 }

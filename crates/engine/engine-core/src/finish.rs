@@ -8,12 +8,14 @@ use crate::step_outcome::canceled;
 use formwork_core_model::{
     Action, Condition, ErrorCode, Failure, Json, NativeId, OperationKind, OperationStatus, StepId,
 };
+use formwork_planner::dropped_message;
 use serde_json::json;
+use std::collections::BTreeSet;
 
 /// The most failures that an operation's result lists. Its events include all of them.
 const MAX_LISTED_FAILURES: usize = 100;
 
-/// The operation's final status and failure. A success also has a failure if objects have leaked.
+/// The operation's final status and failure. A success also has a failure if objects have leaked, or lack declared values.
 pub(crate) fn final_result(
     progress: &Progress,
     recovery: &Recovery,
@@ -32,7 +34,7 @@ pub(crate) fn final_result(
         Some(FirstFailure::Step(step)) => (OperationStatus::Failed, Some(failed_at(progress, *step))),
         None => match damage {
             Some(damage) => (OperationStatus::Failed, Some(damage)),
-            None => (OperationStatus::Succeeded, leaks(progress)),
+            None => (OperationStatus::Succeeded, with_dropped_values(progress, leaks(progress))),
         },
     }
 }
@@ -117,6 +119,21 @@ fn leaks(progress: &Progress) -> Option<Failure> {
         meta["failed_removals"] = removals.len().into();
     }
     Some(Failure::new(code, sentences.join(" ")).meta(meta))
+}
+
+/// Adds the declared values that plugins have dropped to the failure of a successful operation. Their objects exist, so
+/// nothing is undone.
+fn with_dropped_values(progress: &Progress, leaks: Option<Failure>) -> Option<Failure> {
+    let writes = progress.plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
+    let messages = writes.filter_map(|step| dropped_message(step, progress.row_of(step.id)?.current.as_ref()?));
+    let messages: BTreeSet<String> = messages.take(MAX_LISTED_FAILURES).collect();
+    if messages.is_empty() {
+        return leaks;
+    }
+    let mut failure = leaks.unwrap_or_else(|| Failure::new(ErrorCode::Unknown, "The deploy is incomplete."));
+    failure.meta.get_or_insert_with(|| json!({}))["dropped_values"] = messages.len().into();
+    failure.message = format!("{} {}", failure.message, Vec::from_iter(messages).join(" "));
+    Some(failure)
 }
 
 /// Formats a leaked object as `native id (label)`.

@@ -65,6 +65,7 @@ fn object(native_id: &str) -> Object {
         drifted_since: None,
         kept_marks: BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     }
 }

@@ -50,6 +50,7 @@ pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> 
         drifted_since: None,
         kept_marks: std::collections::BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: formwork_planner::adopted_certainty(step),
     }
 }

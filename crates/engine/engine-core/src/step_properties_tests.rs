@@ -33,6 +33,7 @@ fn row(echo: Stored) -> Row {
         drifted_since: None,
         kept_marks: std::collections::BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     });
     row

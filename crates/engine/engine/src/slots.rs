@@ -260,6 +260,7 @@ mod tests {
             drifted_since: None,
             kept_marks: BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         });
         row

@@ -179,6 +179,7 @@ fn row(at: usize) -> Row {
         drifted_since: None,
         kept_marks: BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     });
     row

@@ -115,6 +115,7 @@ impl Import {
             drifted_since: None,
             kept_marks: BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         let row = row.cloned().unwrap_or_else(new);

@@ -151,6 +151,7 @@ fn a_group_depends_on_the_outside_unless_its_latest_answer_denies_it() {
             certainty: crate::Certainty::Certain,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
         })
     };
     assert!(depends(&unmarked, None));

@@ -12,7 +12,7 @@ use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::apply_report::{ApplyReport, PlannedStacks};
 use crate::commands::deploy::{Followed, follow_to_end, unknown_outcomes};
-use crate::commands::incomplete_rollback::{fail_as_incomplete, is_incomplete_rollback};
+use crate::commands::incomplete::{fail_if_incomplete, why_incomplete};
 use crate::commands::{refusals, restore};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -97,8 +97,8 @@ struct StartedRequest {
     response: Value,
     /// The stacks whose outputs the command may end with.
     stacks: BTreeSet<String>,
-    /// Whether it is a rollback that cannot return some property.
-    is_incomplete: bool,
+    /// The reason that it fails even if its operation succeeds.
+    incomplete: Option<&'static str>,
     planned: PlannedStacks,
 }
 
@@ -113,7 +113,7 @@ impl StartedRequest {
         Self {
             response,
             stacks,
-            is_incomplete: is_incomplete_rollback(planned),
+            incomplete: why_incomplete(planned),
             planned: PlannedStacks::from_plan(&planned.plan),
         }
     }
@@ -584,7 +584,7 @@ impl PlanWorkflow<'_> {
         }
     }
 
-    /// Follows a request to its end. A rollback that has left a property as it was is no success.
+    /// Follows a request to its end. A plan that leaves a part of the request undone is no success.
     async fn finish(
         &self,
         session: &Session,
@@ -592,9 +592,9 @@ impl PlanWorkflow<'_> {
         started: StartedRequest,
         report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
-        let is_incomplete = started.is_incomplete;
+        let incomplete = started.incomplete;
         let exit = self.follow(session, request, started, report).await?;
-        Ok(if is_incomplete { fail_as_incomplete(exit) } else { exit })
+        Ok(fail_if_incomplete(exit, incomplete))
     }
 
     /// Follows the operation that a request started, if any, and adds the result to `report`.

@@ -357,7 +357,7 @@ impl Progress {
     pub(crate) fn end(&mut self, ending: &Ending<'_>) {
         self.screen.draw(&[]);
         let has_failed = matches!(ending, Ending::Over { end, .. }
-            if end.status != OperationStatus::Succeeded || end.error.as_ref().is_some_and(crate::exit::has_failed_removal));
+            if end.status != OperationStatus::Succeeded || end.error.as_ref().is_some_and(crate::exit::fails_command));
         if matches!(self.mode, Mode::None | Mode::Json) || self.mode == Mode::Failures && !has_failed {
             return;
         }

@@ -140,6 +140,7 @@ fn retained(mut row: Row) -> Row {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Uncertain,
         });
     }

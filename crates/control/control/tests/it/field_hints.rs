@@ -4,7 +4,7 @@ use crate::Paused;
 use crate::world::{Cloud, World, open};
 use formwork_control::{ApplyForma, ControlError, PluginTypes, PolicyTimers};
 use formwork_core_model::{
-    Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, PropertySchema, Schema, TypeCapabilities,
+    Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, OnFailure, PropertySchema, Schema, TypeCapabilities,
     TypeName, TypeRules,
 };
 use formwork_engine::Clock;
@@ -301,4 +301,58 @@ async fn an_object_that_its_plugin_forgets_gets_a_hint() {
     world.cloud().objects.clear();
     let refused = world.apply(forma(json!({}))).await.unwrap_err();
     assert!(refused.message.contains("keeps state in its process"), "{}", refused.message);
+}
+
+/// Applies a box whose create answers with `answer`, and whose reads do with `reads`. Returns the failure's message.
+async fn create_answering(world: &World, declared: Json, answer: &Json, reads: &[&Json]) -> Option<String> {
+    world.provider.next(Operation::Create, "box", How::Answer(answer.clone()));
+    for read in reads {
+        world.provider.next(Operation::Read, "box", How::Answer((*read).clone()));
+    }
+    let request = ApplyForma { on_failure: OnFailure::Rollback, ..world.request(declared) };
+    let operation = world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap();
+    world.succeeds(&operation).await;
+    let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
+    record.failure.map(|failure| failure.message)
+}
+
+/// The warnings of an apply about dropped values.
+async fn dropped_warnings(world: &World, declared: Json) -> usize {
+    let applied = world.control.formae.apply(&world.admin, world.request(declared)).await.unwrap();
+    let warnings = applied.planned.warnings.iter();
+    warnings.filter(|warning| warning.precise_code == Some(ErrorCode::ValueDropped)).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_value_is_reported_until_it_is_ignored_and_its_object_stays() {
+    let world = world().await;
+    let mut declared = forma(json!({ "tags": ["a"] }));
+    let bare = json!({ "name": "box", "zone": "a" });
+
+    let failure = create_answering(&world, declared.clone(), &bare, &[&bare, &bare]).await.unwrap();
+    assert!(failure.contains("`box` lacks the declared `tags`"), "{failure}");
+    *world.cloud().objects.values_mut().next().unwrap() = bare;
+    assert_eq!(dropped_warnings(&world, declared.clone()).await, 1);
+
+    declared["Resources"][0]["IgnoreChanges"] = json!(["tags"]);
+    assert_eq!(dropped_warnings(&world, declared).await, 0);
+    assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_the_first_or_the_second_read_shows_is_not_dropped() {
+    let bare = json!({ "name": "box", "zone": "a" });
+    for lagging in [&[][..], &[&bare]] {
+        let world = world().await;
+        assert_eq!(create_answering(&world, forma(json!({ "tags": ["a"] })), &bare, lagging).await, None);
+        assert_eq!(world.provider.calls(Operation::Read), lagging.len() + 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_only_empty_and_respelt_values_are_not_dropped() {
+    let world = world().await;
+    let declared = forma(json!({ "entries": { "a": "write-only" }, "tags": [], "zone": "EU" }));
+    let answer = json!({ "name": "box", "zone": "eu" });
+    assert_eq!(create_answering(&world, declared, &answer, &[&answer, &answer, &answer]).await, None);
 }

@@ -29,6 +29,7 @@ pub fn provisional_row(
         drifted_since: None,
         kept_marks: BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     };
     Row { current: Some(object), ..Row::new(id, stack.clone(), label.clone(), type_name.clone(), 0) }

@@ -9,7 +9,7 @@ use crate::unready::unfinished;
 use crate::{unknown_outcome, unready};
 use formwork_core_model::{
     Action, Certainty, Entry, Event, Failure, IntentKind, NativeId, Object, OperationErrorCode as Code,
-    Outcome, RowId, StepId, Stored, Timestamp, same,
+    Outcome, Path, RowId, StepId, Stored, Timestamp, same,
 };
 
 impl Operation {
@@ -66,6 +66,12 @@ impl Operation {
         let Some(intent) = self.progress.intent(key) else { return };
         let has_response = properties.is_some();
         let mut object = object_of(intent, native_id, properties, Certainty::Certain);
+        // The list of dropped properties is the engine's own, and no part of the provider's response.
+        if let Some(Stored::Plain(names)) = object.echo.at(&Path::of([Object::DROPPED])) {
+            object.dropped = serde_json::from_value(names).unwrap_or_default();
+            let members = object.echo.members().into_iter().flatten();
+            object.echo = Stored::object(members.filter(|(name, _)| &**name != Object::DROPPED).collect());
+        }
         if let Some(step) = self.progress.step(key.step) {
             let was_seen = has_response && self.values().is_whole(&object);
             self.values().note_unset(step, &mut object, was_seen);

@@ -57,7 +57,7 @@ use futures_util::FutureExt as _;
 use place::{Misplaced, PlaceChecks};
 use prepared::{Prepared, Request};
 use rate::Rates;
-use read_back::ReadBack;
+use read_back::{AnsweredWrite, ReadBack};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -353,33 +353,18 @@ impl Calls {
         let declared = context.step.and_then(|step| self.declared(step));
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
         let mut answer = answer::progress(raw, creates, &secrecy);
-        // A response that may only repeat the request is completed by a read, which shows the provider's defaults.
-        if let (Answer::Success { native_id, properties: Some(properties) }, Some(read_back)) =
-            (&mut answer, &read_back)
-            && let Some(native_id) = native_id.as_ref().or(known_id.as_ref())
-            && let Some(unset) = read_back.unconfirmed(self, &*plugin, properties)
-        {
-            let request = redacted_read(type_name.clone(), native_id.clone(), target_config.clone());
-            let read =
-                SpellingRead { calls: self, plugin: &*plugin, context: context.clone(), request, secrecy };
-            Box::pin(read.complete(properties, &unset)).await;
-        }
         match (&mut answer, read_back) {
-            // The write returned no properties, so read them.
-            (Answer::Success { native_id, properties: properties @ None }, Some(read_back)) => {
-                let shown =
-                    read_back.read(self, &*plugin, context, target_config, native_id.clone(), private).await;
-                *properties = shown.map(|shown| shown.concealed(secrecy));
-            }
-            // A plugin with private bytes has the secrets in those, so its reads do not lack them.
-            (Answer::Success { native_id, properties: Some(properties) }, Some(read_back))
-                if read_back.secrets.are_in(properties) && !plugin.abilities(&type_name).keeps_private() =>
-            {
-                if let Some(native_id) = native_id.clone().or(known_id) {
-                    let request = redacted_read(type_name, native_id, target_config);
-                    let read = SpellingRead { calls: self, plugin: &*plugin, context, request, secrecy };
-                    Box::pin(read.after_write(properties, &read_back.secrets)).await;
-                }
+            (Answer::Success { native_id, properties }, Some(read_back)) => {
+                let write = AnsweredWrite {
+                    calls: self,
+                    plugin: &*plugin,
+                    context: &context,
+                    target_config: &target_config,
+                    native_id: native_id.as_ref().or(known_id.as_ref()),
+                    private: private.as_ref(),
+                    secrecy,
+                };
+                Box::pin(read_back.complete(&write, properties)).await;
             }
             // These answers may lead to a poll or a retry, which the type's limits govern.
             (Answer::InProgress { .. } | Answer::Failure { .. } | Answer::Lost { unsent: false, .. }, _) => {

@@ -1,15 +1,15 @@
 //! The read that follows a successful create or update whose response has no properties. Without it, references to
-//! provider-assigned values could not be resolved.
+//! provider-assigned values could not be resolved. Reads also confirm that a plugin has dropped a declared value.
 
-use crate::calls::Calls;
-use crate::calls::answer::LiveProperties;
+use crate::calls::{Calls, redacted_read};
 use crate::calls::rate::Share;
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
-use crate::secrets::respelled::WrittenSecrets;
-use formwork_core_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
+use crate::secrets::respelled::{SpellingRead, WrittenSecrets};
+use crate::secrets::to_digests::Secrecy;
+use formwork_core_model::{IntentKind, Json, NativeId, Object, Path, Row, Secret, Stored, TypeName};
 use formwork_engine_core::{adds_properties, is_reconciled};
-use formwork_planner::unset_properties;
+use formwork_planner::{missing_properties, unset_properties, with_values};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,19 +24,37 @@ pub(crate) struct ReadBack {
     native_id: Option<NativeId>,
     /// The properties that an update sent. A create has no prior state.
     prior: Option<Stored>,
+    /// The properties that were sent, if the object must have them afterwards.
+    expected: Option<Stored>,
     /// The written secrets. If the response repeats one, it is followed by a read even though it has properties.
-    pub(crate) secrets: WrittenSecrets,
+    secrets: WrittenSecrets,
     /// The names of the properties that were sent, if the row notes which others are unset after the call.
     watched: Option<Stored>,
     settle_millis: u64,
     timeout_millis: u64,
 }
 
+/// A write that has succeeded.
+pub(crate) struct AnsweredWrite<'a> {
+    pub(crate) calls: &'a Calls,
+    pub(crate) plugin: &'a dyn ResourcePlugin,
+    pub(crate) context: &'a CallContext,
+    pub(crate) target_config: &'a Secret<Json>,
+    /// The object, if the answer names it.
+    pub(crate) native_id: Option<&'a NativeId>,
+    pub(crate) private: Option<&'a Private>,
+    pub(crate) secrecy: Secrecy<'a>,
+}
+
 impl ReadBack {
     /// The read for a row's open call; `None` for a delete, and for a type that cannot be read.
-    pub(crate) fn from_row(row: &Row, plan: &Plan) -> Option<Self> {
+    pub(crate) fn from_row(row: &Row, calls: &Calls) -> Option<Self> {
         let intent = row.intent.as_ref()?;
-        let capabilities = &plan.types.get(&intent.type_name)?.capabilities;
+        let plan = &*calls.plan;
+        let pinned = plan.types.get(&intent.type_name)?;
+        let capabilities = &pinned.capabilities;
+        // The other types report a value that they cannot set as an error of the write.
+        let may_drop = pinned.follows_hints() && !calls.registry.has_complete_reads(&intent.type_name);
         let writes = matches!(intent.kind, IntentKind::Create | IntentKind::Update);
         let is_watched = plan.step(intent.step).is_some_and(|step| is_reconciled(plan, step))
             || row.current.as_ref().is_some_and(|object| !object.unset.is_empty());
@@ -44,6 +62,7 @@ impl ReadBack {
             type_name: intent.type_name.clone(),
             native_id: intent.native_id.clone(),
             prior: (intent.kind == IntentKind::Update).then(|| intent.sent.clone()),
+            expected: may_drop.then(|| intent.sent.clone()),
             secrets: WrittenSecrets::from_row(row),
             watched: is_watched.then(|| outline(&intent.sent)),
             settle_millis: capabilities.settle_millis,
@@ -51,9 +70,34 @@ impl ReadBack {
         })
     }
 
+    /// Makes the reads that a write's response needs, and adds their results to it.
+    pub(crate) async fn complete(&self, write: &AnsweredWrite<'_>, response: &mut Option<Stored>) {
+        let AnsweredWrite { calls, plugin, secrecy, .. } = *write;
+        if let Some((response, native_id)) = response.as_mut().zip(write.native_id) {
+            let spelling_read = || {
+                let request = redacted_read(self.type_name.clone(), native_id.clone(), write.target_config.clone());
+                SpellingRead { calls, plugin, context: write.context.clone(), request, secrecy }
+            };
+            // A response that may only repeat the request is completed by a read, which shows the provider's defaults.
+            if let Some(unset) = self.unconfirmed(calls, plugin, response) {
+                Box::pin(spelling_read().complete(response, &unset)).await;
+            }
+            // A plugin with private bytes has the secrets in those, so its reads do not lack them.
+            if self.secrets.are_in(response) && !plugin.abilities(&self.type_name).keeps_private() {
+                Box::pin(spelling_read().after_write(response, &self.secrets)).await;
+            }
+        }
+        if response.is_none() {
+            *response = self.read(write, self.prior.as_ref()).await;
+        }
+        if let Some(response) = response {
+            self.confirm_values(write, response).await;
+        }
+    }
+
     /// The properties that are unset in a response which may only repeat the request; `None` if it needs no read. A default
     /// that only reads show would otherwise look like drift after every apply.
-    pub(crate) fn unconfirmed(
+    fn unconfirmed(
         &self,
         calls: &Calls,
         plugin: &dyn ResourcePlugin,
@@ -70,29 +114,46 @@ impl ReadBack {
         (!unset.is_empty() && !adds_properties(&pinned.schema, sent, response)).then_some(unset)
     }
 
+    /// Completes a response that lacks declared values with those that a read shows. If a second read lacks some too, the
+    /// response lists them as [dropped](Object::DROPPED). A failed read confirms nothing.
+    async fn confirm_values(&self, write: &AnsweredWrite<'_>, response: &mut Stored) {
+        let pinned = write.calls.plan.types.get(&self.type_name);
+        let Some((sent, pinned)) = self.expected.as_ref().zip(pinned) else { return };
+        let mut missing = missing_properties(&pinned.schema, sent, response);
+        for pause in [Duration::ZERO, PAUSES[1]] {
+            if missing.is_empty() {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+            // A plugin may show a property only to a caller whose prior properties have it.
+            let Some(shown) = self.read(write, Some(sent)).await else { return };
+            let paths = missing.iter().map(|name| Path::of([name]));
+            let values: Vec<_> = paths.filter_map(|path| shown.at(&path).map(|value| (path, value))).collect();
+            *response = with_values(response, &values);
+            missing = missing_properties(&pinned.schema, sent, response);
+        }
+        if !missing.is_empty() {
+            let names = Stored::Plain(missing.iter().map(|name| &**name).collect());
+            *response = with_values(response, &[(Path::of([Object::DROPPED]), names)]);
+        }
+    }
+
     /// Reads the object. Returns `None` if that fails; the call still counts as successful.
-    pub(crate) async fn read(
-        self,
-        calls: &Calls,
-        plugin: &dyn ResourcePlugin,
-        context: CallContext,
-        target_config: Secret<Json>,
-        answered: Option<NativeId>,
-        private: Option<Private>,
-    ) -> Option<LiveProperties> {
+    async fn read(&self, write: &AnsweredWrite<'_>, prior: Option<&Stored>) -> Option<Stored> {
+        let AnsweredWrite { calls, plugin, context, private, .. } = *write;
         let request = ReadRequest {
-            resource_type: self.type_name,
-            native_id: answered.or(self.native_id)?,
-            target_config,
+            resource_type: self.type_name.clone(),
+            native_id: write.native_id.or(self.native_id.as_ref())?.clone(),
+            target_config: write.target_config.clone(),
             redact_sensitive: true,
-            prior_properties: self.prior.as_ref().map(without_secrets),
+            prior_properties: prior.map(without_secrets),
         };
         let client = QueryClient {
             plugin,
             target: calls.target_of(context.step),
             rates: &calls.rates,
             clock: &*calls.clock,
-            context: CallContext { token: None, fence: None, ..context },
+            context: CallContext { token: None, fence: None, ..context.clone() },
             time_limit: TimeLimit::PerCall(self.timeout_millis),
             share: Share::Whole,
         };
@@ -100,8 +161,8 @@ impl ReadBack {
         for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
             crate::log::pause("the written object can be read", pause);
             tokio::time::sleep(pause).await;
-            if let (Some(shown), _) = client.read_with_private(&request, private.as_ref()).await.ok()? {
-                return Some(shown);
+            if let (Some(shown), _) = client.read_with_private(&request, private).await.ok()? {
+                return Some(shown.concealed(write.secrecy));
             }
         }
         None

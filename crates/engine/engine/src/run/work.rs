@@ -228,7 +228,7 @@ impl Work {
         let calls = Arc::clone(&self.calls);
         let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
         let id = call.id;
-        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.plan));
+        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
         let hooks = self.plan.step(id.step).and_then(|step| step.hooks.as_ref());
         let leaves_objects = hooks.is_some_and(|hooks| hooks.leaves_objects);
@@ -399,7 +399,7 @@ impl Work {
     /// Queues a poll.
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
         let asked_at = self.calls.clock.now();
-        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.plan)).map(Box::new);
+        let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls)).map(Box::new);
         self.enqueue(QueuedCall::Poll { poll, places: self.places_of(row), read_back, asked_at });
     }
 

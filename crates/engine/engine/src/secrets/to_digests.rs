@@ -372,6 +372,7 @@ mod tests {
             drifted_since: None,
             kept_marks: BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         });
         let checksum = Path::of(["sha256"]);

@@ -191,6 +191,7 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         observed_as_declared(&object, &seen.into()).comparable()

@@ -163,7 +163,7 @@ fn is_watched(hint: &FieldHint) -> bool {
 }
 
 /// Whether the property `name` is present and not blank.
-fn has_value(properties: &Stored, name: &str, within: Option<&NestedHints>) -> bool {
+pub(super) fn has_value(properties: &Stored, name: &str, within: Option<&NestedHints>) -> bool {
     let within = within.unwrap_or(&NestedKey::plain().within);
     View::of(properties).member(name).is_some_and(|value| !is_blank(value, within))
 }

@@ -250,6 +250,7 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         let computed = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
@@ -298,6 +299,7 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         let change = ProviderChange { path: path.clone(), secret: true, ..ProviderChange::default() };

@@ -42,6 +42,7 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Uncertain,
         };
         let replace = |drift| {

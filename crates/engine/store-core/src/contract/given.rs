@@ -133,6 +133,7 @@ pub fn live(id: &str, stack: &str, references: &[&str]) -> Row {
         drifted_since: None,
         kept_marks: BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     });
     Row { status: RowStatus::Created, current, references, ..row(id, stack) }

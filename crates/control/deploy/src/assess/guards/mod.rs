@@ -18,6 +18,7 @@ mod contents;
 mod deleted_history;
 mod displaced;
 mod drift;
+mod dropped_values;
 mod dry_run;
 mod effects;
 mod environments;
@@ -140,6 +141,7 @@ static GUARDS: &[Guard] = &[
     guard!(in_use, Repeat::Always),
     guard!(unverified_targets),
     guard!(unused_targets),
+    guard!(dropped_values),
     guard!(stack_users),
     guard!(rules),
     guard!(generators),

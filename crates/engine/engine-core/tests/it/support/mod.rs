@@ -60,6 +60,7 @@ pub fn object(native_id: &str, type_name: &str, properties: Json) -> Object {
         drifted_since: None,
         kept_marks: BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: Certainty::Certain,
     }
 }

@@ -124,6 +124,7 @@ fn absorbing_a_property_edits_none_of_its_ignored_paths() {
         drifted_since: None,
         kept_marks: std::collections::BTreeMap::new(),
         unset: Vec::new(),
+        dropped: Vec::new(),
         certainty: formwork_core_model::Certainty::Certain,
     };
     let declared = json!({ "a": { "owner": "edited", "x": 1 } }).into();

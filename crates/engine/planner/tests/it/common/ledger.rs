@@ -158,6 +158,7 @@ impl Model<'_> {
             drifted_since: None,
             kept_marks: BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: Certainty::Certain,
         };
         self.change(id, |row| {

@@ -257,6 +257,7 @@ impl WrittenRow {
             drifted_since: None,
             kept_marks: BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: self.certainty,
         }
     }

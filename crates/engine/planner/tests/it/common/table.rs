@@ -67,6 +67,7 @@ impl Row {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             unset: Vec::new(),
+            dropped: Vec::new(),
             certainty: self.certainty,
         }
     }

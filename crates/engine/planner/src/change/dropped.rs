@@ -1,0 +1,45 @@
+//! Declared values that a plugin accepts, and that its object then lacks.
+//!
+//! Only a whole property that is missing counts. A value that comes back in another form may only be respelt.
+
+use super::IgnoredChanges;
+use super::additive::property_of;
+use super::omitted::has_value;
+use super::rule::is_private;
+use formwork_core_model::{Json, Object, Path, Schema, Step, Stored};
+use std::sync::Arc;
+
+/// The properties that were sent and that a response lacks, apart from those that are empty or that reads may leave out.
+pub fn missing_properties(schema: &Schema, sent: &Stored, response: &Stored) -> Vec<Arc<str>> {
+    let missing = schema.properties.iter().filter(|(name, property)| {
+        let within = property.within.as_deref();
+        property_of(response, name).is_none_or(|value| value == Stored::Plain(Json::Null))
+            && has_value(sent, name, within)
+            && !is_private(&property.hint)
+            && !within.is_some_and(|within| within.has(&is_private))
+            && property_of(sent, name).is_some_and(|value| !has_secret(&value))
+    });
+    missing.map(|(name, _)| Arc::clone(name)).collect()
+}
+
+fn has_secret(value: &Stored) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| found |= leaf.digest().is_some());
+    found
+}
+
+/// The message for the [dropped](Object::dropped) properties that a step declares and does not ignore, if there are any.
+pub fn dropped_message(step: &Step, object: &Object) -> Option<String> {
+    let ignored = || IgnoredChanges::from_metadata(&step.metadata).map(|own| own.paths_in(&object.sent));
+    let is_wanted = |name: &&str| {
+        let path = Path::of([*name]);
+        step.after.as_ref().is_none_or(|after| after.at(&path).is_some())
+            && !ignored().is_some_and(|paths| paths.contains(&path))
+    };
+    let names: Vec<&str> = object.dropped.iter().map(|name| &**name).filter(is_wanted).collect();
+    let names = Some(names.join("`, `")).filter(|names| !names.is_empty())?;
+    Some(format!(
+        "The plugin reported success, but `{}` lacks the declared `{names}`. Remove that, or add it to `ignoreChanges`.",
+        step.label
+    ))
+}
