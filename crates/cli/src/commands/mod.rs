@@ -28,6 +28,7 @@ mod history;
 mod import;
 mod incomplete;
 mod install_locked;
+mod known_project;
 mod kubernetes;
 mod language;
 #[cfg(feature = "agents")]

@@ -177,10 +177,6 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
                 return Err(CommandError::Argument(message.to_owned()));
             } else {
                 arguments.query = Some(query(&name, None)?);
-                if !exists(session, &name, project).await? {
-                    note_unknown(session, &name, project).await;
-                    return Err(CommandError::Unavailable("nothing was destroyed".to_owned()));
-                }
             }
             return Ok(());
         }

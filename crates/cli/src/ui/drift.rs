@@ -39,7 +39,7 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
     for stack in stacks {
-        if stack.resources.is_empty() && stack.computed.is_empty() && stack.behind.is_empty() {
+        if stack.resources.is_empty() && stack.computed.is_empty() && stack.behind.is_empty() && !stack.unapplied {
             continue;
         }
         text.push('\n');
@@ -65,6 +65,9 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
 /// A line for each upstream that a stack is behind, and the command that brings it up to date.
 fn behind(stack: &DriftReport, style: Styles) -> String {
     let mut text = String::new();
+    if stack.unapplied {
+        let _ = writeln!(text, "  {} behind its source: it is not applied", "!".style(style.warning));
+    }
     for changed in &stack.behind {
         let values = changed.values.join("`, `");
         let line = match &changed.upstream {
@@ -189,7 +192,7 @@ fn summary(stacks: &[DriftReport]) -> String {
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
-    match stacks.iter().filter(|stack| !stack.behind.is_empty()).count() {
+    match stacks.iter().filter(|stack| stack.unapplied || !stack.behind.is_empty()).count() {
         0 => {}
         1 => parts.push("1 stack behind".to_owned()),
         several => parts.push(format!("{several} stacks behind")),
@@ -320,6 +323,18 @@ mod tests {
           ! behind a hidden stack
           ! may be behind `queue`: `url` cannot be compared. First apply `queue` to the end
               to catch up, run `formwork apply apps/billing.pkl` in its project
+        ");
+    }
+
+    #[test]
+    fn a_stack_that_is_not_applied_is_behind() {
+        let shop = json!({ "stack": "shop", "drifted": true, "unapplied": true });
+        insta::assert_snapshot!(plain(&json!({ "drifted": true, "stacks": [shop] })), @r"
+        Drift   1 stack behind (of 0 checked)
+
+        shop
+          ! behind its source: it is not applied
+              to catch up, apply its forma
         ");
     }
 

@@ -164,6 +164,9 @@ pub struct DriftReport {
     /// The upstreams that the stack is behind.
     #[serde(default)]
     pub behind: Vec<crate::ChangedUpstream>,
+    /// Whether the source declares the stack and the state lacks it. A client that has the source adds such a report.
+    #[serde(default)]
+    pub unapplied: bool,
     /// With `behind`: the forma that the stack was last applied from.
     pub source_file: Option<String>,
 }

@@ -3,9 +3,9 @@
 use super::{declared, locate, source};
 use crate::args::Drift;
 use crate::commands::forma::all::load_as_applied;
+use crate::commands::known_project;
 use crate::error::CommandError;
 use crate::session::Session;
-use crate::ui::notice::warn;
 use formwork_api::view::decode;
 use formwork_client::forma::all::AllInput;
 use serde_json::{Value, json};
@@ -23,6 +23,7 @@ pub(super) async fn report(session: &Session, arguments: &Drift) -> Result<Value
     };
     let loaded = load_as_applied(session, input, arguments.project_id.as_ref(), false).await?;
     let forma = loaded.evaluated.forma;
+    known_project::check(session, &known_project::stacks_of(&forma), arguments.project_id.as_deref()).await?;
     let mut whole = json!({ "drifted": false, "stacks": [] });
     for part in &forma.parts {
         let whole_stacks = if part.is_unevaluated { part.stacks.as_slice() } else { &[] };
@@ -30,7 +31,8 @@ pub(super) async fn report(session: &Session, arguments: &Drift) -> Result<Value
     }
     for member in loaded.members.iter().filter(|own| forma.parts.iter().all(|part| part.source != own.source))
     {
-        warn(&format!("`{}` was not checked, because it has not been applied", member.source));
+        let name = member.stacks.first().unwrap_or(&member.source);
+        add(&mut whole, json!({ "drifted": true, "stacks": [declared::unapplied(name)] }));
     }
     let place = |stack: &str, type_name: &str, label: &str, property: Option<&str>| {
         source::place_in(&forma, stack, type_name, label, property)

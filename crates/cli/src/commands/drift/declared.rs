@@ -5,7 +5,7 @@ use crate::args::Drift;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice::warn;
-use formwork_api::{Client, ClientError, HttpMethod};
+use formwork_api::{ClientError, HttpMethod};
 use formwork_core_model::ErrorCode;
 use formwork_forma::Forma;
 use serde_json::{Value, json};
@@ -46,20 +46,12 @@ pub(super) async fn report(
         if has_failed(&answer, ErrorCode::OperationInProgress) {
             busy.push(name);
         } else if has_failed(&answer, ErrorCode::ResourceNotFound) {
-            warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
+            stacks.push(unapplied(name));
         } else if whole_stacks.iter().any(|label| **label == *name) {
             stacks.push(answer?);
         } else {
             stacks.push(without_undeclared(answer?, &declared_in(forma, name)));
         }
-    }
-    // A mistyped project has no stacks either, and must not pass as free of drift.
-    if stacks.is_empty()
-        && busy.is_empty()
-        && let Some(project) = arguments.project_id.as_deref()
-    {
-        let path = format!("/projects/{}", Client::segment(project));
-        session.client().request(HttpMethod::Get, &path, &[], None).await?;
     }
     let any = |member: &str| stacks.iter().any(|stack| stack[member] == true);
     let mut report = json!({ "drifted": any("drifted"), "stacks": stacks });
@@ -70,6 +62,11 @@ pub(super) async fn report(
         report["busy"] = json!(busy);
     }
     Ok(report)
+}
+
+/// The report on a stack that is declared, and that the state lacks. It is behind its source.
+pub(super) fn unapplied(stack: &str) -> Value {
+    json!({ "stack": stack, "drifted": true, "unapplied": true, "checked": 0, "resources": [] })
 }
 
 /// The body that makes a check read the root modules of a forma with their present code; `None` if it has none.

@@ -13,6 +13,7 @@ pub(super) use offer::offer_to_absorb;
 
 use crate::args::Drift;
 use crate::commands::answer::print_output;
+use crate::commands::known_project;
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -30,6 +31,7 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     if arguments.absorb
         && let Some(source) = &source
     {
+        check_state(session, arguments, Some(source)).await?;
         return absorb::run(session, arguments, source).await;
     }
     let found = report(session, arguments, source.as_ref()).await?;
@@ -87,12 +89,22 @@ async fn report(
             found
         }
     };
+    check_state(session, arguments, source).await?;
     if let Some(source) = source {
         locate(&decode(&found)?, &mut found, &|stack, type_name, label, property| {
             source.place(stack, type_name, label, property)
         });
     }
     Ok(found)
+}
+
+/// Fails if the state has never seen the project. The server checks a stack or a formation that is named.
+async fn check_state(session: &Session, arguments: &Drift, source: Option<&Source>) -> Result<(), CommandError> {
+    let labels = source.and_then(Source::forma).map(known_project::stacks_of).unwrap_or_default();
+    if labels.is_empty() && arguments.stack().or(arguments.formation()).is_some() {
+        return Ok(());
+    }
+    known_project::check(session, &labels, arguments.project_id.as_deref()).await
 }
 
 /// Warns if the report has no stack of the selected environment, which must not look as if it had been checked.

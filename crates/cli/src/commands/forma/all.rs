@@ -119,20 +119,25 @@ pub(in crate::commands) async fn load_as_applied(
     Ok(loaded)
 }
 
-/// Warns of the environment's stacks whose files are gone. A pattern no longer matches those, so nothing else would tell.
-async fn warn_of_deleted_formae(session: &Session, project_id: Option<&String>, members: &[Member]) {
+/// The environment's stacks whose files are gone, each with that file.
+pub(super) async fn stacks_without_file(session: &Session, project_id: Option<&str>) -> Vec<(String, String)> {
     let context = context();
-    let Ok(Some(project)) = context.project() else { return };
-    for stack in applied_outputs::of_all(session, project_id.map(String::as_str)).await {
-        let Some(file) = &stack.source_file else { continue };
-        let is_own = stack.source_project.as_deref() == Some(project.id())
-            && stack.source_environment.as_deref() == project.environment();
-        let is_declared = members.iter().any(|member| member.stacks.contains(&stack.stack));
-        if is_own && !is_declared && !project.path().with_file_name(file).exists() {
-            let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack.stack));
+    let Ok(Some(project)) = context.project() else { return Vec::new() };
+    let stacks = applied_outputs::of_all(session, project_id).await.into_iter().filter(|stack| {
+        stack.source_project.as_deref() == Some(project.id())
+            && stack.source_environment.as_deref() == project.environment()
+    });
+    let with_files = stacks.filter_map(|stack| Some((stack.stack, stack.source_file?)));
+    with_files.filter(|(_, file)| !project.path().with_file_name(file).exists()).collect()
+}
+
+/// Warns of those that no member declares. A pattern no longer matches their files, so nothing else would tell.
+async fn warn_of_deleted_formae(session: &Session, project_id: Option<&String>, members: &[Member]) {
+    for (stack, file) in stacks_without_file(session, project_id.map(String::as_str)).await {
+        if !members.iter().any(|member| member.stacks.contains(&stack)) {
+            let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack));
             notice::warn(&format!(
-                "the stack `{}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
-                stack.stack,
+                "the stack `{stack}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
                 hint::run(&(destroy + &super::project_flag(project_id)))
             ));
         }

@@ -2,7 +2,7 @@
 
 use crate::args::{Consumer, FormaDiscover, FormaSync, Inventory, InventoryList};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
-use crate::commands::stacks;
+use crate::commands::{known_project, stacks};
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -11,6 +11,7 @@ use crate::ui::{inventory as shown, say, sync as seen};
 use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// `inventory`: lists the resources, stacks, targets, stack policies or generators that match the query.
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
@@ -152,11 +153,15 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
     let request = Synchronize { project_id: of.project_id.clone(), query: of.query.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
     let source = query_source(of.query.as_deref().unwrap_or_default());
+    if let Some(query) = &of.query {
+        stacks::note_unknown_in(session, query, of.project_id.as_deref()).await;
+    }
     let found =
         send_request(session, HttpMethod::Post, "/admin/synchronize", &[], Some(&body), &source).await?;
     let report: SyncReport = decode(&found)?;
-    if let Some(query) = &of.query {
-        stacks::note_unknown_in(session, query, of.project_id.as_deref()).await;
+    // The server has checked a stack that is named.
+    if of.stack.is_none() {
+        known_project::check(session, &BTreeSet::new(), of.project_id.as_deref()).await?;
     }
     print_output(&of.output, &found, || {
         seen::print(&report);

@@ -7,6 +7,7 @@ pub(super) mod all;
 mod extract;
 mod inventory;
 pub(super) mod lookups;
+mod moved_out;
 #[cfg(feature = "terraform")]
 mod object_graph;
 mod options;
@@ -53,6 +54,8 @@ pub(crate) use validate::validate;
 
 use super::answer::{query_source, request_error, send_request};
 use super::apply_report::ApplyReport;
+use super::incomplete::{self, fail_if_incomplete};
+use super::known_project;
 use super::language::{self, Language};
 use crate::args::{
     Assignment, Consumer, FormaApply, FormaDecisions, FormaDestroy, FormaEval, Global, Graph, GraphFormat,
@@ -77,6 +80,7 @@ use formwork_forma::wire::{self, Places};
 use options::{RequestOptions, RequestSource};
 use refresh::RefreshOption;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use waiting_charts::ChartRounds;
@@ -455,8 +459,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         session.parallelism_flag(),
         project_flag(arguments.project_id.as_ref())
     );
+    let project_id = arguments.project_id.as_deref();
+    let known;
     let (request, drawn, again) = match (&arguments.query, &arguments.forma.file) {
         (Some(query), _) => {
+            known = known_project::check(session, &BTreeSet::new(), project_id).await;
             let again = format!("{program} destroy --query {}{flags}", shell_word(query));
             let again = Some(again);
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
@@ -466,8 +473,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let Evaluated { mut forma, drawn } = evaluated;
             #[cfg(feature = "terraform")]
             super::root::check_workspaces(&forma, false)?;
-            check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
-            if !arguments.only.is_empty() {
+            check_no_stack_left_behind(session, &forma, project_id).await?;
+            known = known_project::check(session, &known_project::stacks_of(&forma), project_id).await;
+            if arguments.only.is_empty() {
+                forma.selection.exclude = Box::pin(moved_out::find(session, arguments, &forma)).await?;
+            } else {
                 forma.selection.only.clone_from(&arguments.only);
                 forma.selection.destroy = true;
                 // The objects of a call are deleted by its present code.
@@ -514,8 +524,16 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         confirm: None,
         again,
     };
+    // A caller may be allowed to destroy a stack and not to list it, so a plan that deletes something overrules the check.
+    if known.is_err() && work.submit(session, &request, None, &drawn).await?["changes_required"] != true {
+        known?;
+    }
     let exit = work.run(session, request, drawn).await?;
-    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+    let is_incomplete = input.all.is_given()
+        && input.all.from.is_none()
+        && !work.simulate
+        && !all::stacks_without_file(session, project_id).await.is_empty();
+    Ok(if exit == Exit::Changes { Exit::Done } else { fail_if_incomplete(exit, is_incomplete.then_some(incomplete::DESTROY)) })
 }
 
 /// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.

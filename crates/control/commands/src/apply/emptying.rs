@@ -4,30 +4,17 @@
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
 
 use super::ApplyForma;
+use crate::planning::empty_stacks::{EmptyStackMeaning, meaning_of_empty_stack};
 use crate::planning::left_behind::{FormaRun, destroy_command, resources, undeclared_by_files, untouched};
-use crate::records::stacks::{NamedStack, StackDoc, inputs_digest};
+use crate::records::stacks::NamedStack;
 use formwork_core_model::{
-    Desired, Diagnostic, ErrorCode, Matching, Mode, OperationRecord, Ownership, Plan, ProjectId,
+    Desired, Diagnostic, ErrorCode, Matching, Mode, Ownership, Plan,
     StackDesired, StackId, StackKey, is_target_stack,
 };
 use formwork_forma_model::Stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::HistoryKey;
-
-/// How many of a stack's latest operations are searched for one with the forma's other stacks.
-const MAX_OPERATIONS: usize = 20;
-
-/// The meaning of a stack without resources.
-enum EmptyStackMeaning {
-    /// Its last resource was removed.
-    Emptied,
-    /// This apply is not about its resources.
-    Untouched,
-    /// It may be either.
-    Doubtful,
-}
 
 /// A warning for each stack that a forma declares without resources and that keeps some.
 ///
@@ -99,6 +86,7 @@ pub(crate) async fn add_emptied(
     if request.mode != Mode::Reconcile {
         return Ok(doubtful);
     }
+    let run = FormaRun { forma: &request.forma, origin: &request.origin(), project_id: None, destroys: false };
     let own = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
     let with_resources: Vec<(StackKey, StackId)> =
         own.map(|stack| (stack.key.clone(), stack.id.clone())).collect();
@@ -114,7 +102,7 @@ pub(crate) async fn add_emptied(
                 filled.push(id.clone());
             }
         }
-        match meaning_of_empty_stack(services, request, &desired.project, &stack.id, doc, &filled).await? {
+        match meaning_of_empty_stack(services, run, &desired.project, &stack.id, doc, &filled).await? {
             EmptyStackMeaning::Emptied => {
                 let key = StackKey::new(desired.project.clone(), stack.label.as_str());
                 let emptied =
@@ -126,72 +114,6 @@ pub(crate) async fn add_emptied(
         }
     }
     Ok(doubtful)
-}
-
-/// Infers from a stack's history why the forma declares no resources in it.
-///
-/// `filled` has the stacks for which its file declares resources.
-async fn meaning_of_empty_stack(
-    services: &Services,
-    request: &ApplyForma,
-    project: &ProjectId,
-    id: &StackId,
-    doc: &StackDoc,
-    filled: &[StackId],
-) -> Result<EmptyStackMeaning, ControlError> {
-    let origin = request.origin_of(&doc.label);
-    let had_resources = origin.has_declared_resources(doc);
-    // An earlier release recorded the file, but not whether that had resources.
-    let may_have_had = doc.resources_file.is_none() && origin.has_applied(doc);
-    if !had_resources && !may_have_had {
-        return Ok(EmptyStackMeaning::Untouched);
-    }
-    let entries =
-        services.reader.history(&HistoryKey::of_stack(project, &doc.label), None, MAX_OPERATIONS).await?;
-    let operations: Vec<OperationRecord> =
-        entries.into_iter().map(|entry| entry.operation).collect::<Result<_, _>>()?;
-    if may_have_had && changed_only_settings(services, operations.first(), id).await? {
-        return Ok(EmptyStackMeaning::Untouched);
-    }
-    // The stacks of different environments are never filled at the same time.
-    let is_together = filled.is_empty() || planned_together(services, &operations, id, filled).await?;
-    // Other input variables suggest another environment, not a removal.
-    let has_same_inputs = doc.source_inputs == inputs_digest(services, request.forma.inputs_of(&doc.label));
-    Ok(match (is_together, has_same_inputs) {
-        (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,
-        (false, false) => EmptyStackMeaning::Untouched,
-        _ => EmptyStackMeaning::Doubtful,
-    })
-}
-
-/// Whether one of these operations planned resources of a stack and of all the others.
-async fn planned_together(
-    services: &Services,
-    operations: &[OperationRecord],
-    stack: &StackId,
-    others: &[StackId],
-) -> Result<bool, ControlError> {
-    for operation in operations {
-        if !others.iter().all(|other| operation.stacks.contains(other)) {
-            continue;
-        }
-        let Some(plan) = services.reader.plan_outline(&operation.id).await? else { continue };
-        if others.iter().chain([stack]).all(|id| plan.steps.iter().any(|step| step.stack == *id)) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// Whether an operation planned none of a stack's resources, as that of a file with only policies does.
-async fn changed_only_settings(
-    services: &Services,
-    operation: Option<&OperationRecord>,
-    stack: &StackId,
-) -> Result<bool, ControlError> {
-    let Some(operation) = operation else { return Ok(false) };
-    let plan = services.reader.plan_outline(&operation.id).await?;
-    Ok(plan.is_some_and(|plan| plan.steps.iter().all(|step| step.stack != *stack)))
 }
 
 /// The error for a stack that keeps resources, although the forma may be meant to empty it.

@@ -3,6 +3,7 @@
 //! `saved_destroy.rs` keeps a destroy for a plan file or a review.
 
 mod empty_stacks;
+mod dropped;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
@@ -13,6 +14,7 @@ use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
 use crate::planning::targets::check_destroyed_targets;
 use crate::records::effects::{PolicyEdits, confine_policy_run, cover_expiry, cover_policies};
+use crate::records::misspelt_stacks::check_named_stacks;
 use crate::records::reaped::reaped_targets;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
 use crate::records::stacks::policies::policy_deletions;
@@ -22,6 +24,7 @@ use crate::records::stacks::{
 };
 use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
+use dropped::AppliedRows;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_core_model::{
@@ -62,7 +65,7 @@ pub struct DestroyForma {
 /// Selects the resources to destroy.
 #[derive(Clone, Debug)]
 pub enum DestroySelector {
-    /// The resources that a forma declares.
+    /// The resources that a forma declares, and those that its file has dropped since its last apply.
     Declared(Arc<Forma>),
     /// The resources that match a query.
     Found(String),
@@ -219,11 +222,12 @@ impl DestroySet {
         request: &DestroyForma,
         stacks: &[StackRecord],
         all: &[(String, Vec<Row>)],
+        applied: &AppliedRows,
     ) -> Result<Self, ControlError> {
         let wanted = request.what.row_filter()?;
         wanted.check_unevaluated(stacks)?;
         let unsearched = wanted.unsearched(&request.options, stacks);
-        let is_selected = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
+        let is_selected = |label: &str, row: &Row| applied.certain.contains(&row.id) || wanted.has(label, row) && !unsearched.contains(label);
         Ok(Self::selecting(all, is_selected))
     }
 
@@ -401,8 +405,14 @@ impl Formae {
         let stacks = all_stacks(&*self.services.reader, project).await?;
         drop(loading);
         crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
+        let project_id = request.project_id.as_ref();
+        let run = request.what.whole_forma().map(|forma| FormaRun { forma, origin, project_id, destroys: true });
+        let applied = match run {
+            Some(run) => Box::pin(AppliedRows::find(&self.services, project, run, &stacks, &all)).await?,
+            None => AppliedRows::default(),
+        };
         let DestroySet { to_delete, selected, dependents } =
-            DestroySet::from_request(request, &stacks, &all)?;
+            DestroySet::from_request(request, &stacks, &all, &applied)?;
         let empty = empty_stacks::selected(request, &stacks, &all)?;
         if to_delete.is_empty() {
             check_project_known(&*self.services.reader, principal, project).await?;
@@ -417,6 +427,9 @@ impl Formae {
         named.extend(empty.iter().cloned());
         let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
         caller.authorise(target_deletions(&all, going)).await?;
+        if let DestroySelector::Found(text) = &request.what {
+            check_named_stacks(&self.services, project, &Query::parse(text, &DESTROYABLE)?).await?;
+        }
         let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {
             warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);
@@ -478,9 +491,8 @@ impl Formae {
             prepared.hash = prepared.plan.hash();
         }
         Box::pin(self.pipeline.preparer.complete_hooks(caller, &mut prepared, &all)).await?;
-        if let Some(forma) = request.what.whole_forma() {
-            let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
-            warnings.extend(left_by_destroy(&self.services, caller, run, &all, &prepared.plan).await?);
+        if let Some(run) = run {
+            warnings.extend(left_by_destroy(&self.services, caller, run, &all, &applied.doubtful, &prepared.plan).await?);
         }
         if let Some(forma) = request.what.forma() {
             prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);

@@ -25,12 +25,13 @@ pub(crate) struct FormaRun<'a> {
 }
 
 /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
-/// `all` holds the rows of each stack.
+/// `all` holds the rows of each stack. The destroy is incomplete if one of the `own` rows stays, which its file has applied.
 pub(crate) async fn left_by_destroy(
     services: &Services,
     principal: &Principal,
     run: FormaRun<'_>,
     all: &[(String, Vec<Row>)],
+    own: &BTreeSet<RowId>,
     plan: &Plan,
 ) -> Result<Vec<Diagnostic>, ControlError> {
     let named = stack_labels(run.forma);
@@ -47,9 +48,10 @@ pub(crate) async fn left_by_destroy(
         );
         let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
         let command = destroy_command(label, run.project_id);
+        let is_incomplete = staying.iter().any(|row| own.contains(&row.id));
         warnings.push(
             warning(ErrorCode::BlockedDeletion, run.forma, declared, message)
-                .refined(ErrorCode::ResourcesRemain)
+                .refined(if is_incomplete { ErrorCode::DestroyIncomplete } else { ErrorCode::ResourcesRemain })
                 .hint(format!("to delete the whole stack, run `{command}`")),
         );
     }
@@ -146,8 +148,11 @@ fn undeclared_stack(
         names(staying)
     );
     let delete = format!("to delete it, run `{}`", destroy_command(label, run.project_id));
+    if run.destroys {
+        let warning = warning(ErrorCode::BlockedDeletion, run.forma, successor, message);
+        return warning.refined(ErrorCode::DestroyIncomplete).hint(delete);
+    }
     let hint = match successor {
-        _ if run.destroys => delete,
         Some(new) => {
             format!("if `{}` is its new label, add `alias = {label:?}` to that stack; {delete}", new.label)
         }

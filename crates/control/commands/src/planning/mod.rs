@@ -11,6 +11,7 @@ pub(crate) mod declared_roots;
 mod deletion;
 pub(crate) mod desired_state;
 pub(crate) mod drift;
+pub(crate) mod empty_stacks;
 pub(crate) mod forced;
 pub(crate) mod generators;
 mod inner_replacements;

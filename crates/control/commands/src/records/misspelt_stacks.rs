@@ -1,13 +1,30 @@
-//! Suggests a stack for a reference to one that is misspelt. The planner cannot: it sees only the stacks that a forma
-//! names.
+//! Finds the misspelt names of stacks in a query, and suggests a stack for a reference to one. The planner cannot: it sees
+//! only the stacks that a forma names.
 
-use super::stacks::visible_stacks;
+use super::stacks::{known_stack, visible_stacks};
 use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::Services;
+use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
+
+/// Checks that each stack which a query names without a pattern exists, or once did. So a destroy can be repeated.
+///
+/// # Errors
+/// `RESOURCE_NOT_FOUND`.
+pub async fn check_named_stacks(services: &Services, project: &ProjectId, query: &Query) -> Result<(), ControlError> {
+    // A name with `$` is Formwork's own, such as that of the unmanaged objects.
+    for label in query.literals("stack") {
+        if !label.starts_with('$') && known_stack(services, project, label).await?.record.is_none()
+            && services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?.is_empty()
+        {
+            return Err(ControlError::not_found("Stack", label));
+        }
+    }
+    Ok(())
+}
 
 /// The labels of the stacks in a request.
 pub(crate) struct StackLabels {

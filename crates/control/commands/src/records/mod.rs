@@ -8,7 +8,7 @@ pub mod formations;
 pub mod former_addresses;
 pub mod from_rows;
 pub mod lookups;
-pub(crate) mod misspelt_stacks;
+pub mod misspelt_stacks;
 pub mod reaped;
 pub mod selection;
 pub mod stacks;

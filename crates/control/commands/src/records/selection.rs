@@ -231,7 +231,7 @@ impl<'a> SelectedOperations<'a> {
     }
 
     /// The project and the environment that an operation's client reported.
-    async fn started_in(&self, record: &OperationRecord) -> Result<Owner, ControlError> {
+    pub async fn started_in(&self, record: &OperationRecord) -> Result<Owner, ControlError> {
         let entry = self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not break a list.
         let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();

@@ -33,6 +33,8 @@ pub struct HistoryFilter {
     pub stack: Option<String>,
     /// Only those that changed this resource: `LABEL`, `STACK/LABEL`, `STACK/TYPE/LABEL` or `CALL/ADDRESS`.
     pub resource: Option<String>,
+    /// Only those that were started in the project of formae with this id. With `stack`, also those that were started in none.
+    pub source_project: Option<String>,
     /// Only those that are listed after this one, for the next page.
     pub before: Option<OperationId>,
 }
@@ -92,6 +94,12 @@ impl History {
                         || !selected.covers(&record).await?
                     {
                         continue;
+                    }
+                    if filter.source_project.is_some() {
+                        let own = selected.started_in(&record).await?.project;
+                        if own != filter.source_project && (own.is_some() || stack.is_none()) {
+                            continue;
+                        }
                     }
                     // Skip up to and including the last operation of the previous page.
                     if is_skipping {

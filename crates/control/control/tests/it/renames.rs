@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
-    ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource,
+    ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource, Synchronize,
 };
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Mode, OperationErrorCode};
 use formwork_forma_model::{SourceInputs, wire};
@@ -176,23 +176,98 @@ async fn a_stack_is_reported_as_left_behind_unless_it_is_another_environment() {
     assert_eq!(apply("web-dev-", &[("env", "dev"), ("version", "1")]).await, [warning]);
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_destroy_names_the_resources_and_the_renamed_stack_that_it_leaves() {
+/// A world with the stack `old`, which `main.pkl` has applied with three resources.
+async fn three_applied() -> World {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     let mut applied = in_stack("old", None, 3);
     applied["Resources"][2]["Properties"]["uses"] = json!("nothing");
     left_behind(&world, with_variables(&world, applied, &[])).await;
-    let warnings = async |document: Json| {
-        let ApplyForma { forma, options, .. } = with_variables(&world, document, &[]);
-        let what = DestroySelector::Declared(forma);
-        let request = DestroyForma { project_id: None, what, simulate: true, options };
-        world.control.formae.destroy(&world.admin, &request).await.unwrap().planned.warnings
-    };
-    assert!(warnings(in_stack("old", None, 3)).await.is_empty());
-    assert_eq!(
-        messages(&warnings(in_stack("old", None, 2)).await, ErrorCode::ResourcesRemain),
-        ["The stack `old` keeps 1 resource that this forma does not declare: `a2`"]
-    );
-    let renamed = messages(&warnings(in_stack("new", Some("old"), 3)).await, ErrorCode::StackLeftBehind);
-    assert!(renamed[0].ends_with("It keeps its 3 resources: `a0`, `a1`, `a2`"), "{renamed:?}");
+    world
+}
+
+/// Destroys the forma of a request, and returns the precise codes of the warnings.
+async fn destroy(world: &World, ApplyForma { forma, options, .. }: ApplyForma) -> Vec<ErrorCode> {
+    let request = DestroyForma { project_id: None, what: DestroySelector::Declared(forma), simulate: false, options };
+    let destroyed = world.control.formae.destroy(&world.admin, &request).await.unwrap();
+    if let Some(operation) = &destroyed.operation {
+        world.succeeds(operation).await;
+    }
+    destroyed.planned.warnings.iter().filter_map(|warning| warning.precise_code).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_deletes_what_its_file_has_dropped_and_can_be_repeated() {
+    for declared in [2, 0] {
+        let world = three_applied().await;
+        for _ in 0..2 {
+            let mut document = in_stack("old", None, declared);
+            document["Targets"] = json!([]);
+            assert_eq!(destroy(&world, with_variables(&world, document, &[])).await, []);
+            assert!(world.provider.names().is_empty());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_is_incomplete_if_it_leaves_a_relabelled_stack_or_the_resources_of_other_variables() {
+    let world = three_applied().await;
+    let relabelled = with_variables(&world, in_stack("new", None, 3), &[]);
+    assert_eq!(destroy(&world, relabelled).await, [ErrorCode::DestroyIncomplete]);
+    assert_eq!(world.provider.names().len(), 3);
+
+    let fewer = with_variables(&world, in_stack("old", None, 2), &[("count", "2")]);
+    assert_eq!(destroy(&world, fewer).await, [ErrorCode::DestroyIncomplete]);
+    assert_eq!(world.provider.names(), ["a2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_of_named_resources_deletes_no_dropped_one() {
+    let world = three_applied().await;
+    let mut document = in_stack("old", None, 2);
+    document["Selection"] = json!({ "Only": ["a1"], "Destroy": true });
+    assert_eq!(destroy(&world, with_variables(&world, document, &[])).await, []);
+    assert_eq!(world.provider.names(), ["a0", "a2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_only_names_the_resources_of_a_patch_or_of_another_file() {
+    for (mode, selection) in [(Mode::Patch, json!({})), (Mode::Reconcile, json!({ "Only": ["a3"] }))] {
+        let world = three_applied().await;
+        let mut other = in_stack("old", None, 4);
+        other["Resources"] = json!([other["Resources"][3]]);
+        other["Resources"][0]["Properties"]["uses"] = json!("nothing");
+        other["Selection"] = selection;
+        let request = ApplyForma { mode, options: from_file("other.pkl"), ..with_variables(&world, other, &[]) };
+        left_behind(&world, request).await;
+
+        let own = with_variables(&world, in_stack("old", None, 2), &[]);
+        assert_eq!(destroy(&world, own).await, [ErrorCode::ResourcesRemain]);
+        assert_eq!(world.provider.names(), ["a3"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_query_fails_for_a_stack_that_never_existed_but_not_for_a_destroyed_one_or_a_pattern() {
+    let world = three_applied().await;
+    let not_found = Err(ErrorCode::ResourceNotFound);
+    for (query, expected, left) in [
+        ("stack:old stack:odl", not_found, 3),
+        ("stack:o* -stack:odl", not_found, 3),
+        ("stack:pr-*", Ok(()), 3),
+        ("stack:old", Ok(()), 0),
+        ("stack:old", Ok(()), 0),
+    ] {
+        let sync = Synchronize { query: Some(query.to_owned()), ..Synchronize::default() };
+        let synced = world.control.sync.synchronize(&world.admin, &sync).await;
+        assert_eq!(synced.map(drop).map_err(|error| error.code), expected, "{query}");
+
+        let what = DestroySelector::Found(query.to_owned());
+        let request = DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
+        let destroyed = world.control.formae.destroy(&world.admin, &request).await;
+        if let Some(operation) = destroyed.as_ref().ok().and_then(|destroyed| destroyed.operation.as_ref()) {
+            world.succeeds(operation).await;
+        }
+        assert_eq!(destroyed.map(drop).map_err(|error| error.code), expected, "{query}");
+        assert_eq!(world.provider.names().len(), left, "{query}");
+    }
 }

@@ -130,6 +130,11 @@ impl Query {
         wanted.into_iter().map(|term| term.pattern.exactly()).collect()
     }
 
+    /// The values without a pattern in a field's terms. A misspelt one would select too little or, if excluded, too much.
+    pub fn literals(&self, field: &str) -> Vec<&str> {
+        self.terms.iter().filter(|term| term.field == field).filter_map(|term| term.pattern.exactly()).collect()
+    }
+
     /// Replaces the exact value `word` with `meaning` in a field's terms, as for `client:me`.
     #[must_use]
     pub fn meaning(mut self, field: &str, word: &str, meaning: &str) -> Self {

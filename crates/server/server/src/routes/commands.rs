@@ -53,7 +53,12 @@ const BEFORE: Parameter = Parameter {
     kind: "string",
     doc: "For the next page: the id of the last command of this one.",
 };
-const FILTERS: [Parameter; 5] = [SINCE, UNTIL, STACK, RESOURCE, BEFORE];
+const SOURCE_PROJECT: Parameter = Parameter {
+    name: "source_project",
+    kind: "string",
+    doc: "Only those started in the project with this id in its `formwork.json`. With `stack`, also those started in none.",
+};
+const FILTERS: [Parameter; 6] = [SINCE, UNTIL, STACK, RESOURCE, SOURCE_PROJECT, BEFORE];
 
 /// How many commands a list shows, and the most.
 const DEFAULT_RESULTS: usize = 50;
@@ -118,6 +123,7 @@ fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
         until: query.time(UNTIL.name)?,
         stack: query.text(STACK.name).map(str::to_owned),
         resource: query.text(RESOURCE.name).map(str::to_owned),
+        source_project: query.text(SOURCE_PROJECT.name).map(str::to_owned),
         before: query.text(BEFORE.name).map(Into::into),
     })
 }

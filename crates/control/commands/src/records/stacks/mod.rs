@@ -24,7 +24,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Desired, Digest, Generation, Json, Mode, OperationKind, Ownership, Plan, PlannedStack, ProjectId,
+    Action, Desired, Digest, Generation, Json, Label, Mode, OperationKind, Ownership, Plan, PlannedStack, ProjectId,
     Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack,
     target_stack,
 };
@@ -96,6 +96,9 @@ pub struct StackDoc {
     /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) resources_file: Option<String>,
+    /// The resources that another file has added with `--only` or `--exclude`. A destroy of the stack's file leaves them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) added_by_other_files: BTreeSet<Label>,
     /// The stack that it was before its last rename.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) renamed_from: Option<FormerStack>,
@@ -179,6 +182,7 @@ impl StackDoc {
             source_file: before.source_file,
             source_inputs: before.source_inputs,
             resources_file: before.resources_file,
+            added_by_other_files: before.added_by_other_files,
             pending_outputs: before.pending_outputs,
             unconfirmed_outputs: before.unconfirmed_outputs,
             unconfirmed_safeguards: before.unconfirmed_safeguards,
@@ -467,12 +471,20 @@ pub(super) fn record_writes(
                 after.source_file.clone_from(&before.source_file);
                 after.resources_file.clone_from(&before.resources_file);
             }
+            for step in plan.steps.iter().filter(|step| step.stack == *id) {
+                if after.resources_file == origin.file {
+                    after.added_by_other_files.remove(&step.label);
+                } else if step.row.existing().is_none() {
+                    after.added_by_other_files.insert(step.label.clone());
+                }
+            }
         }
         after.source_environment = origin.environment_after(mode, &before);
         let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
         let is_same_origin = before.source_file == after.source_file
             && before.source_inputs == after.source_inputs
-            && before.resources_file == after.resources_file;
+            && before.resources_file == after.resources_file
+            && before.added_by_other_files == after.added_by_other_files;
         let is_same_otherwise = before.lookups == after.lookups
             && before.after == after.after
             && before.root_states == after.root_states

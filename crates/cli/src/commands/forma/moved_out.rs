@@ -1,0 +1,46 @@
+//! Finds the resources that a destroyed forma has dropped, and that another of the project's formae declares now. The destroy
+//! leaves them, since the next apply of that forma moves them.
+
+use super::lookups;
+use crate::args::FormaDestroy;
+use crate::commands::environment_stacks::list;
+use crate::context::context;
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_api::StateEntry;
+use formwork_client::forma::all::{self, AllInput};
+use formwork_forma::{Forma, Resource};
+
+/// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any.
+pub(super) async fn find(session: &Session, arguments: &FormaDestroy, forma: &Forma) -> Result<Vec<String>, CommandError> {
+    let context = context();
+    let given = &arguments.forma;
+    if given.all.is_given() && given.all.from.is_none() || all::listed_files(&context).unwrap_or_default().is_empty() {
+        return Ok(Vec::new());
+    }
+    let entries: Vec<StateEntry> = list(session.client(), "/state", arguments.project_id.as_deref()).await;
+    let is_same = |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
+    let stacks = crate::commands::known_project::stacks_of(forma);
+    let mut dropped: Vec<_> = entries.iter().filter(|entry| stacks.contains(entry.stack.as_str())).collect();
+    dropped.retain(|entry| !forma.resources.iter().any(|own| is_same(own, entry)));
+    if dropped.is_empty() {
+        return Ok(Vec::new());
+    }
+    let lookups = lookups::of_applied(session, arguments.project_id.as_ref(), arguments.take_over);
+    let input = AllInput { from: None, ..super::all::input(given) };
+    let loaded = all::load_all_as_applied(&context, input, &lookups).await?;
+    let mut whole = loaded.evaluated.forma;
+    // A forma that cannot be evaluated yet may declare any of them.
+    whole.parts.retain(|part| !part.is_unevaluated);
+    if let Some(member) = loaded.members.iter().find(|member| whole.parts.iter().all(|part| part.source != member.source)) {
+        return Err(CommandError::Unavailable(format!(
+            "cannot tell whether `{}` declares `{}` now, so nothing was destroyed. Apply first, or pass `--stack` or `--only`",
+            member.source, dropped[0].label
+        )));
+    }
+    // A namesake that is applied in its own stack is another resource.
+    whole.resources.retain(|other| !stacks.contains(&*other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
+    let labels: Vec<_> = whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
+    dropped.retain(|entry| labels.iter().any(|label| label.as_str() == entry.label));
+    Ok(dropped.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect())
+}
