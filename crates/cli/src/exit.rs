@@ -75,7 +75,10 @@ impl From<Exit> for ExitCode {
 /// The old object of a replacement does not count: the API specifies that its disposal fails no deploy.
 pub(crate) fn fails_command(error: &ErrorDetail) -> bool {
     error.code == ErrorCode::FormationDeleteFailed.as_str()
-        || error.meta.as_ref().is_some_and(|meta| meta.get("failed_removals").or(meta.get("dropped_values")).is_some())
+        || error
+            .meta
+            .as_ref()
+            .is_some_and(|meta| meta.get("failed_removals").or(meta.get("dropped_values")).is_some())
 }
 
 /// Prints a usage error or a help text, and returns its exit code.

@@ -9,18 +9,24 @@ use formwork_api::view::decode;
 use formwork_api::{CommandStatuses, HttpMethod};
 use formwork_client::project::Project;
 use formwork_client::project::id::Source;
-use formwork_client::session::{Destination, stores};
+use formwork_client::session::destination::Destination;
+use formwork_client::session::stores;
 use formwork_forma::Forma;
 use std::collections::BTreeSet;
 
 /// The labels that the stacks of a forma have or had.
 pub(super) fn stacks_of(forma: &Forma) -> BTreeSet<&str> {
-    let declared = forma.stacks.iter().flat_map(|stack| [Some(&*stack.label), stack.alias.as_deref()]).flatten();
+    let declared =
+        forma.stacks.iter().flat_map(|stack| [Some(&*stack.label), stack.alias.as_deref()]).flatten();
     declared.chain(forma.resources.iter().map(|resource| &*resource.stack)).collect()
 }
 
 /// Checks that the state has or had a stack of the command's project. `labels` are those of its source, if it has one.
-pub(super) async fn check(session: &Session, labels: &BTreeSet<&str>, tenant: Option<&str>) -> Result<(), CommandError> {
+pub(super) async fn check(
+    session: &Session,
+    labels: &BTreeSet<&str>,
+    tenant: Option<&str>,
+) -> Result<(), CommandError> {
     let context = context();
     let id = context.project()?.map(Project::id);
     if labels.is_empty() && id.is_none() && Source::of_working_directory()?.file.is_none() {
@@ -36,7 +42,8 @@ pub(super) async fn check(session: &Session, labels: &BTreeSet<&str>, tenant: Op
     let client = session.client().clone().with_environment(&[]);
     let whole = (id.is_some() || labels.is_empty()).then_some(None);
     for stack in whole.into_iter().chain(labels.iter().copied().map(Some)).collect::<Vec<_>>() {
-        let filters = [("max_results", Some("1")), ("project_id", tenant), ("source_project", id), ("stack", stack)];
+        let filters =
+            [("max_results", Some("1")), ("project_id", tenant), ("source_project", id), ("stack", stack)];
         let query: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         let found = client.request(HttpMethod::Get, "/commands/status", &query, None).await?;
         if !decode::<CommandStatuses>(&found.body.unwrap_or_default())?.commands.is_empty() {

@@ -39,7 +39,11 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
     for stack in stacks {
-        if stack.resources.is_empty() && stack.computed.is_empty() && stack.behind.is_empty() && !stack.unapplied {
+        if stack.resources.is_empty()
+            && stack.computed.is_empty()
+            && stack.behind.is_empty()
+            && !stack.unapplied
+        {
             continue;
         }
         text.push('\n');

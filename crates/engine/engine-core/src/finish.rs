@@ -124,8 +124,13 @@ fn leaks(progress: &Progress) -> Option<Failure> {
 /// Adds the declared values that plugins have dropped to the failure of a successful operation. Their objects exist, so
 /// nothing is undone.
 fn with_dropped_values(progress: &Progress, leaks: Option<Failure>) -> Option<Failure> {
-    let writes = progress.plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
-    let messages = writes.filter_map(|step| dropped_message(step, progress.row_of(step.id)?.current.as_ref()?));
+    let writes = progress
+        .plan
+        .steps
+        .iter()
+        .filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
+    let messages =
+        writes.filter_map(|step| dropped_message(step, progress.row_of(step.id)?.current.as_ref()?));
     let messages: BTreeSet<String> = messages.take(MAX_LISTED_FAILURES).collect();
     if messages.is_empty() {
         return leaks;

@@ -99,7 +99,11 @@ async fn report(
 }
 
 /// Fails if the state has never seen the project. The server checks a stack or a formation that is named.
-async fn check_state(session: &Session, arguments: &Drift, source: Option<&Source>) -> Result<(), CommandError> {
+async fn check_state(
+    session: &Session,
+    arguments: &Drift,
+    source: Option<&Source>,
+) -> Result<(), CommandError> {
     let labels = source.and_then(Source::forma).map(known_project::stacks_of).unwrap_or_default();
     if labels.is_empty() && arguments.stack().or(arguments.formation()).is_some() {
         return Ok(());

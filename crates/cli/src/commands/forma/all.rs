@@ -120,7 +120,10 @@ pub(in crate::commands) async fn load_as_applied(
 }
 
 /// The environment's stacks whose files are gone, each with that file.
-pub(super) async fn stacks_without_file(session: &Session, project_id: Option<&str>) -> Vec<(String, String)> {
+pub(super) async fn stacks_without_file(
+    session: &Session,
+    project_id: Option<&str>,
+) -> Vec<(String, String)> {
     let context = context();
     let Ok(Some(project)) = context.project() else { return Vec::new() };
     let stacks = applied_outputs::of_all(session, project_id).await.into_iter().filter(|stack| {

@@ -2,8 +2,8 @@
 
 use crate::args::{Consumer, FormaDiscover, FormaSync, Inventory, InventoryList};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
-use crate::commands::{known_project, stacks};
 use crate::commands::unread::Gaps;
+use crate::commands::{known_project, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;

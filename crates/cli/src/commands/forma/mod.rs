@@ -533,7 +533,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         && input.all.from.is_none()
         && !work.simulate
         && !all::stacks_without_file(session, project_id).await.is_empty();
-    Ok(if exit == Exit::Changes { Exit::Done } else { fail_if_incomplete(exit, is_incomplete.then_some(incomplete::DESTROY)) })
+    Ok(if exit == Exit::Changes {
+        Exit::Done
+    } else {
+        fail_if_incomplete(exit, is_incomplete.then_some(incomplete::DESTROY))
+    })
 }
 
 /// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.

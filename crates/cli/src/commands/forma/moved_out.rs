@@ -12,14 +12,21 @@ use formwork_client::forma::all::{self, AllInput};
 use formwork_forma::{Forma, Resource};
 
 /// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any.
-pub(super) async fn find(session: &Session, arguments: &FormaDestroy, forma: &Forma) -> Result<Vec<String>, CommandError> {
+pub(super) async fn find(
+    session: &Session,
+    arguments: &FormaDestroy,
+    forma: &Forma,
+) -> Result<Vec<String>, CommandError> {
     let context = context();
     let given = &arguments.forma;
-    if given.all.is_given() && given.all.from.is_none() || all::listed_files(&context).unwrap_or_default().is_empty() {
+    if given.all.is_given() && given.all.from.is_none()
+        || all::listed_files(&context).unwrap_or_default().is_empty()
+    {
         return Ok(Vec::new());
     }
     let entries: Vec<StateEntry> = list(session.client(), "/state", arguments.project_id.as_deref()).await;
-    let is_same = |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
+    let is_same =
+        |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
     let stacks = crate::commands::known_project::stacks_of(forma);
     let mut dropped: Vec<_> = entries.iter().filter(|entry| stacks.contains(entry.stack.as_str())).collect();
     dropped.retain(|entry| !forma.resources.iter().any(|own| is_same(own, entry)));
@@ -32,15 +39,20 @@ pub(super) async fn find(session: &Session, arguments: &FormaDestroy, forma: &Fo
     let mut whole = loaded.evaluated.forma;
     // A forma that cannot be evaluated yet may declare any of them.
     whole.parts.retain(|part| !part.is_unevaluated);
-    if let Some(member) = loaded.members.iter().find(|member| whole.parts.iter().all(|part| part.source != member.source)) {
+    if let Some(member) =
+        loaded.members.iter().find(|member| whole.parts.iter().all(|part| part.source != member.source))
+    {
         return Err(CommandError::Unavailable(format!(
             "cannot tell whether `{}` declares `{}` now, so nothing was destroyed. Apply first, or pass `--stack` or `--only`",
             member.source, dropped[0].label
         )));
     }
     // A namesake that is applied in its own stack is another resource.
-    whole.resources.retain(|other| !stacks.contains(&*other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
-    let labels: Vec<_> = whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
+    whole.resources.retain(|other| {
+        !stacks.contains(&*other.stack) && !entries.iter().any(|entry| is_same(other, entry))
+    });
+    let labels: Vec<_> =
+        whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
     dropped.retain(|entry| labels.iter().any(|label| label.as_str() == entry.label));
     Ok(dropped.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect())
 }

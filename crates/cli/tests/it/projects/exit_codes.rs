@@ -17,7 +17,9 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     };
     home.write("site/a.pkl", with_extra("a"));
     home.write("site/b.pkl", forma(&out, "b", "1"));
-    for line in ["drift", "drift a.pkl", "drift --all", "sync", "destroy a.pkl --only a --yes", "destroy --all --yes"] {
+    for line in
+        ["drift", "drift a.pkl", "drift --all", "sync", "destroy a.pkl --only a --yes", "destroy --all --yes"]
+    {
         says(&home, line, 1, UNSEEN);
     }
     says(&home, "destroy a.pkl --yes", 1, ".db` has never seen");

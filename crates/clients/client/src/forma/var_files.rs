@@ -251,7 +251,9 @@ impl<'a> Variables<'a> {
         let meant = Suggest::default()
             .nearest(name, self.declared.iter().map(String::as_str))
             .filter(|meant| Suggest::is_typo(name, meant) && !has_value(meant))?;
-        let problem = format!("`{name}` is not a variable, and `{meant}` gets no value. Correct the name, or set `{meant}` too");
+        let problem = format!(
+            "`{name}` is not a variable, and `{meant}` gets no value. Correct the name, or set `{meant}` too"
+        );
         Some(FileError::invalid(given.file?, problem))
     }
 
@@ -259,8 +261,13 @@ impl<'a> Variables<'a> {
     ///
     /// # Errors
     /// A name that was not read is one letter away from such a variable.
-    pub fn check_spelling(&self, flags: &[Assignment], was_read: impl Fn(&str) -> bool) -> Result<(), LoadError> {
-        let error = self.found.keys().filter(|name| !was_read(name)).find_map(|name| self.misspelt(name, flags));
+    pub fn check_spelling(
+        &self,
+        flags: &[Assignment],
+        was_read: impl Fn(&str) -> bool,
+    ) -> Result<(), LoadError> {
+        let error =
+            self.found.keys().filter(|name| !was_read(name)).find_map(|name| self.misspelt(name, flags));
         error.map_or(Ok(()), |error| Err(error.into()))
     }
 

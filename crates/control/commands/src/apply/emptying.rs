@@ -8,8 +8,8 @@ use crate::planning::empty_stacks::{EmptyStackMeaning, meaning_of_empty_stack};
 use crate::planning::left_behind::{FormaRun, destroy_command, resources, undeclared_by_files, untouched};
 use crate::records::stacks::NamedStack;
 use formwork_core_model::{
-    Desired, Diagnostic, ErrorCode, Matching, Mode, Ownership, Plan,
-    StackDesired, StackId, StackKey, is_target_stack,
+    Desired, Diagnostic, ErrorCode, Matching, Mode, Ownership, Plan, StackDesired, StackId, StackKey,
+    is_target_stack,
 };
 use formwork_forma_model::Stack;
 use formwork_identity::Principal;
@@ -86,7 +86,8 @@ pub(crate) async fn add_emptied(
     if request.mode != Mode::Reconcile {
         return Ok(doubtful);
     }
-    let run = FormaRun { forma: &request.forma, origin: &request.origin(), project_id: None, destroys: false };
+    let run =
+        FormaRun { forma: &request.forma, origin: &request.origin(), project_id: None, destroys: false };
     let own = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
     let with_resources: Vec<(StackKey, StackId)> =
         own.map(|stack| (stack.key.clone(), stack.id.clone())).collect();

@@ -30,7 +30,8 @@ impl AppliedRows {
     ) -> Result<Self, ControlError> {
         let forma = run.forma;
         let named = stack_labels(forma);
-        let with_resources: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
+        let with_resources: BTreeSet<&str> =
+            forma.resources.iter().map(|resource| &*resource.stack).collect();
         let mut found = Self::default();
         for StackRecord { id, doc, .. } in stacks.iter().filter(|stack| named.contains(&stack.doc.label)) {
             let label = doc.label.as_str();
@@ -39,7 +40,8 @@ impl AppliedRows {
                 continue;
             }
             let is_certain = if with_resources.contains(label) {
-                origin.has_applied(doc) && doc.source_inputs == inputs_digest(services, forma.inputs_of(label))
+                origin.has_applied(doc)
+                    && doc.source_inputs == inputs_digest(services, forma.inputs_of(label))
             } else {
                 let filled = with_resources.iter().filter(|other| forma.is_same_file(label, other));
                 let filled: Vec<_> = filled.map(|other| stack_id(project, other)).collect();

@@ -2,8 +2,8 @@
 //!
 //! `saved_destroy.rs` keeps a destroy for a plan file or a review.
 
-mod empty_stacks;
 mod dropped;
+mod empty_stacks;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
@@ -227,7 +227,9 @@ impl DestroySet {
         let wanted = request.what.row_filter()?;
         wanted.check_unevaluated(stacks)?;
         let unsearched = wanted.unsearched(&request.options, stacks);
-        let is_selected = |label: &str, row: &Row| applied.certain.contains(&row.id) || wanted.has(label, row) && !unsearched.contains(label);
+        let is_selected = |label: &str, row: &Row| {
+            applied.certain.contains(&row.id) || wanted.has(label, row) && !unsearched.contains(label)
+        };
         Ok(Self::selecting(all, is_selected))
     }
 
@@ -406,7 +408,8 @@ impl Formae {
         drop(loading);
         crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
         let project_id = request.project_id.as_ref();
-        let run = request.what.whole_forma().map(|forma| FormaRun { forma, origin, project_id, destroys: true });
+        let run =
+            request.what.whole_forma().map(|forma| FormaRun { forma, origin, project_id, destroys: true });
         let applied = match run {
             Some(run) => Box::pin(AppliedRows::find(&self.services, project, run, &stacks, &all)).await?,
             None => AppliedRows::default(),
@@ -492,7 +495,9 @@ impl Formae {
         }
         Box::pin(self.pipeline.preparer.complete_hooks(caller, &mut prepared, &all)).await?;
         if let Some(run) = run {
-            warnings.extend(left_by_destroy(&self.services, caller, run, &all, &applied.doubtful, &prepared.plan).await?);
+            warnings.extend(
+                left_by_destroy(&self.services, caller, run, &all, &applied.doubtful, &prepared.plan).await?,
+            );
         }
         if let Some(forma) = request.what.forma() {
             prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);

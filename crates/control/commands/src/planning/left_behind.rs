@@ -51,7 +51,11 @@ pub(crate) async fn left_by_destroy(
         let is_incomplete = staying.iter().any(|row| own.contains(&row.id));
         warnings.push(
             warning(ErrorCode::BlockedDeletion, run.forma, declared, message)
-                .refined(if is_incomplete { ErrorCode::DestroyIncomplete } else { ErrorCode::ResourcesRemain })
+                .refined(if is_incomplete {
+                    ErrorCode::DestroyIncomplete
+                } else {
+                    ErrorCode::ResourcesRemain
+                })
                 .hint(format!("to delete the whole stack, run `{command}`")),
         );
     }

@@ -14,10 +14,15 @@ use std::collections::BTreeSet;
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND`.
-pub async fn check_named_stacks(services: &Services, project: &ProjectId, query: &Query) -> Result<(), ControlError> {
+pub async fn check_named_stacks(
+    services: &Services,
+    project: &ProjectId,
+    query: &Query,
+) -> Result<(), ControlError> {
     // A name with `$` is Formwork's own, such as that of the unmanaged objects.
     for label in query.literals("stack") {
-        if !label.starts_with('$') && known_stack(services, project, label).await?.record.is_none()
+        if !label.starts_with('$')
+            && known_stack(services, project, label).await?.record.is_none()
             && services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?.is_empty()
         {
             return Err(ControlError::not_found("Stack", label));

@@ -4,8 +4,8 @@ use crate::Paused;
 use crate::world::{Cloud, World, open};
 use formwork_control::{ApplyForma, ControlError, PluginTypes, PolicyTimers};
 use formwork_core_model::{
-    Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, OnFailure, PropertySchema, Schema, TypeCapabilities,
-    TypeName, TypeRules,
+    Catalog, ErrorCode, FieldHint, Json, Kind, Mode, NestedHints, OnFailure, PropertySchema, Schema,
+    TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_engine::Clock;
 use formwork_plugin::Operation;

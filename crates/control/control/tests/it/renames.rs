@@ -187,7 +187,8 @@ async fn three_applied() -> World {
 
 /// Destroys the forma of a request, and returns the precise codes of the warnings.
 async fn destroy(world: &World, ApplyForma { forma, options, .. }: ApplyForma) -> Vec<ErrorCode> {
-    let request = DestroyForma { project_id: None, what: DestroySelector::Declared(forma), simulate: false, options };
+    let request =
+        DestroyForma { project_id: None, what: DestroySelector::Declared(forma), simulate: false, options };
     let destroyed = world.control.formae.destroy(&world.admin, &request).await.unwrap();
     if let Some(operation) = &destroyed.operation {
         world.succeeds(operation).await;
@@ -237,7 +238,8 @@ async fn a_destroy_only_names_the_resources_of_a_patch_or_of_another_file() {
         other["Resources"] = json!([other["Resources"][3]]);
         other["Resources"][0]["Properties"]["uses"] = json!("nothing");
         other["Selection"] = selection;
-        let request = ApplyForma { mode, options: from_file("other.pkl"), ..with_variables(&world, other, &[]) };
+        let request =
+            ApplyForma { mode, options: from_file("other.pkl"), ..with_variables(&world, other, &[]) };
         left_behind(&world, request).await;
 
         let own = with_variables(&world, in_stack("old", None, 2), &[]);
@@ -262,7 +264,8 @@ async fn a_query_fails_for_a_stack_that_never_existed_but_not_for_a_destroyed_on
         assert_eq!(synced.map(drop).map_err(|error| error.code), expected, "{query}");
 
         let what = DestroySelector::Found(query.to_owned());
-        let request = DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
+        let request =
+            DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
         let destroyed = world.control.formae.destroy(&world.admin, &request).await;
         if let Some(operation) = destroyed.as_ref().ok().and_then(|destroyed| destroyed.operation.as_ref()) {
             world.succeeds(operation).await;

@@ -132,7 +132,11 @@ impl Query {
 
     /// The values without a pattern in a field's terms. A misspelt one would select too little or, if excluded, too much.
     pub fn literals(&self, field: &str) -> Vec<&str> {
-        self.terms.iter().filter(|term| term.field == field).filter_map(|term| term.pattern.exactly()).collect()
+        self.terms
+            .iter()
+            .filter(|term| term.field == field)
+            .filter_map(|term| term.pattern.exactly())
+            .collect()
     }
 
     /// Replaces the exact value `word` with `meaning` in a field's terms, as for `client:me`.

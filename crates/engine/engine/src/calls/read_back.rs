@@ -1,8 +1,8 @@
 //! The read that follows a successful create or update whose response has no properties. Without it, references to
 //! provider-assigned values could not be resolved. Reads also confirm that a plugin has dropped a declared value.
 
-use crate::calls::{Calls, redacted_read};
 use crate::calls::rate::Share;
+use crate::calls::{Calls, redacted_read};
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::respelled::{SpellingRead, WrittenSecrets};
@@ -75,7 +75,8 @@ impl ReadBack {
         let AnsweredWrite { calls, plugin, secrecy, .. } = *write;
         if let Some((response, native_id)) = response.as_mut().zip(write.native_id) {
             let spelling_read = || {
-                let request = redacted_read(self.type_name.clone(), native_id.clone(), write.target_config.clone());
+                let request =
+                    redacted_read(self.type_name.clone(), native_id.clone(), write.target_config.clone());
                 SpellingRead { calls, plugin, context: write.context.clone(), request, secrecy }
             };
             // A response that may only repeat the request is completed by a read, which shows the provider's defaults.
@@ -128,7 +129,8 @@ impl ReadBack {
             // A plugin may show a property only to a caller whose prior properties have it.
             let Some(shown) = self.read(write, Some(sent)).await else { return };
             let paths = missing.iter().map(|name| Path::of([name]));
-            let values: Vec<_> = paths.filter_map(|path| shown.at(&path).map(|value| (path, value))).collect();
+            let values: Vec<_> =
+                paths.filter_map(|path| shown.at(&path).map(|value| (path, value))).collect();
             *response = with_values(response, &values);
             missing = missing_properties(&pinned.schema, sent, response);
         }

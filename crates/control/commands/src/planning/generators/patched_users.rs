@@ -27,7 +27,8 @@ pub(crate) async fn check(
         |row: &&Row| !plan.steps.iter().any(|step| step.row.existing() == Some(&row.id) && ends_patch(step));
     for draw in plan.steps.iter().filter(|step| is_generator(&step.type_name) && draws_again(step)) {
         let Some(generator) = draw.row.existing() else { continue };
-        let sources = with_users(services, &plan.project, [generator.clone()].into()).await?.into_keys().collect();
+        let sources =
+            with_users(services, &plan.project, [generator.clone()].into()).await?.into_keys().collect();
         for stack in all_stacks(&*services.reader, &plan.project).await? {
             let is_patched = |row: &&Row| {
                 let may_be_user = row.stack == draw.stack && !row.references.contains(generator);

@@ -24,9 +24,9 @@ use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
-    Action, Desired, Digest, Generation, Json, Label, Mode, OperationKind, Ownership, Plan, PlannedStack, ProjectId,
-    Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of, is_target_stack,
-    target_stack,
+    Action, Desired, Digest, Generation, Json, Label, Mode, OperationKind, Ownership, Plan, PlannedStack,
+    ProjectId, Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of,
+    is_target_stack, target_stack,
 };
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};

@@ -1,9 +1,13 @@
 //! A rotation stops if a patch has replaced the secret of one of its users.
 
-use super::{add_generator, applied, generated, password, rotate, stack, value, with_generator, world_with_store};
+use super::{
+    add_generator, applied, connection_string, generated, password, rotate, stack, value, with_generator,
+    world_with_store,
+};
 use crate::world::World;
 use formwork_control::ApplyForma;
-use formwork_core_model::{ErrorCode, Json, Mode, OperationStatus};
+use formwork_core_model::{ErrorCode, Expr, ExprLeaf, Json, Mode, OperationStatus};
+use formwork_forma_model::wire;
 use serde_json::json;
 
 async fn patch(world: &World, declared: Json) {
@@ -46,9 +50,9 @@ async fn an_apply_that_draws_stops_for_a_patched_user_of_another_stack() {
 
 #[tokio::test(start_paused = true)]
 async fn a_patched_secret_that_no_rotation_would_reach_stops_none() {
-    let mut once = generated();
-    once["$strategy"] = "SetOnce".into();
-    let own = json!({ "$value": "a-secret-of-its-own", "$visibility": "Opaque" });
+    let text = wire::read_value(connection_string(), &"any".into()).unwrap();
+    let once = wire::write_value(&Expr::Leaf(ExprLeaf::Once(Box::new(text))));
+    let own = json!({ "$value": "a-secret-of-its-own", "$visibility": "Opaque", "$strategy": "Update" });
     for (secret, ignored) in [(own, json!([])), (once, json!([])), (generated(), json!(["value"]))] {
         let (world, _) = world_with_store().await;
         let mut declared = add_generator(stack("a", &[("other", secret), ("role", generated())]), &json!({}));

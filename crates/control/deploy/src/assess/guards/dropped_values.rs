@@ -7,7 +7,10 @@ use formwork_core_model::{Action, Diagnostic, ErrorCode, Path};
 use formwork_planner::dropped_message;
 use formwork_services::error::ControlError;
 
-pub(super) async fn check(context: &GuardContext<'_>, assessment: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     if !matches!(context.front_end.command(), PlannedCommand::Apply | PlannedCommand::Other) {
         return Ok(());
     }
@@ -15,7 +18,8 @@ pub(super) async fn check(context: &GuardContext<'_>, assessment: &mut Assessmen
         let Some(object) = row.current.as_ref().filter(|object| !object.dropped.is_empty()) else { continue };
         let own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
         assessment.warn(own.filter(|step| step.action == Action::NoOp).filter_map(|step| {
-            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), dropped_message(step, object)?);
+            let warning =
+                Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), dropped_message(step, object)?);
             Some(warning.refined(ErrorCode::ValueDropped).at_step(step))
         }));
     }
