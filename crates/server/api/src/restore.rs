@@ -52,11 +52,15 @@ pub struct RestoredResource {
     /// Whether the apply had an effect that no restore undoes, such as that of a migration.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lasting_effect: bool,
+    /// Whether it is `kept` only because it has gained data, or for the sake of an object that has. The restore is still complete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_data: bool,
 }
 
 impl RestoredResource {
-    /// Whether it is as it was before the apply.
+    /// Whether it is as it was before the apply, or stays only for its data.
     pub fn is_restored(&self) -> bool {
         matches!(self.outcome.as_str(), "restored" | "deleted" | "released")
+            || self.outcome == "kept" && self.keeps_data
     }
 }

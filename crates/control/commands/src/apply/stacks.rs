@@ -12,7 +12,8 @@ use formwork_services::error::ControlError;
 use formwork_store_core::ObjectChange;
 
 impl ApplyPlanner {
-    /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
+    /// The changes that record the file of a reconcile on the stacks that were last applied from another one, and that end
+    /// the protection of their rollbacks.
     pub(crate) async fn file_changes(
         &self,
         project: &ProjectId,
@@ -24,19 +25,23 @@ impl ApplyPlanner {
         let is_warned =
             warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::StackAppliedElsewhere));
         let mut changes = Vec::new();
-        if request.mode != Mode::Reconcile || !is_whole || !is_warned {
+        if request.mode != Mode::Reconcile || !is_whole {
             return Ok(changes);
         }
         let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
         for stack in stacks_labelled(&self.services, project, &labels).await? {
             let origin = request.origin_of(&stack.label);
-            let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
-                continue;
-            };
-            record.doc.source_file.clone_from(&origin.file);
-            record.doc.resources_file.clone_from(&origin.file);
-            record.doc.source_inputs = inputs_digest(&self.services, forma.inputs_of(&stack.label));
-            changes.push(rewrite(&*self.services.reader, project, &record).await?);
+            let Some(mut record) = stack.record else { continue };
+            let is_other_file = is_warned && origin.is_other_file(&record.doc);
+            if is_other_file {
+                record.doc.source_file.clone_from(&origin.file);
+                record.doc.resources_file.clone_from(&origin.file);
+                record.doc.source_inputs = inputs_digest(&self.services, forma.inputs_of(&stack.label));
+            }
+            if is_other_file || !record.doc.rolled_back.is_empty() {
+                record.doc.rolled_back.clear();
+                changes.push(rewrite(&*self.services.reader, project, &record).await?);
+            }
         }
         Ok(changes)
     }

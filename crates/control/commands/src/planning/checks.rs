@@ -96,7 +96,7 @@ impl FrontEndChecks for CommandChecks<'_> {
         }
     }
 
-    /// Refuses a plan that deletes an object which an undo has kept, or whose rotation would skip a user.
+    /// Refuses a plan that deletes an older object which an undo has kept, undoes a rollback, or whose rotation would skip a user.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
@@ -116,6 +116,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             Confirmation::Force,
         ) {
             assessment.refuse(RefusalKind::Rejected, error);
+        }
+        if self.options.mode == Some(Mode::Reconcile) {
+            super::rollbacks::check(&self.planner.services, context, assessment).await?;
         }
         Ok(())
     }

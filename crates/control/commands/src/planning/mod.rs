@@ -25,6 +25,7 @@ pub(crate) mod notes;
 pub(crate) mod object_requests;
 pub(crate) mod only;
 pub mod options;
+mod rollbacks;
 pub(crate) mod row_view;
 pub(crate) mod safeguards;
 pub(crate) mod secret_settings;

@@ -32,7 +32,7 @@ pub struct PlanOptions {
     pub validates: bool,
     /// Whether every write asks its plugin to put back what it has replaced, and not only those of marked rows.
     pub puts_back: bool,
-    /// Whether the delete of an object that an undo has kept needs `--force=LABEL`.
+    /// Whether it needs `--force` to delete an older object that an undo has kept, or to undo a rollback.
     pub confirms_kept_deletes: bool,
     /// Whether another environment's stacks and targets need `--take-over`. A restore only takes back what its apply
     /// was allowed to change, and a policy belongs to no environment.

@@ -1,5 +1,5 @@
 //! Undoes the creates that have replaced something. A plugin that has a record of that puts it back. Any other such object is
-//! kept, and no later apply or destroy deletes it unasked.
+//! kept. If it is known to be older than its create, no later apply or destroy deletes it unasked.
 //!
 //! An undo may end early, and the apply of the earlier source then does the rest. So it marks these rows in their stacks' records.
 
@@ -106,7 +106,7 @@ pub(crate) enum Confirmation {
     Query,
 }
 
-/// The refusal of a plan that would delete objects which an undo has kept, unless the request confirms each.
+/// The refusal of a plan that would delete objects which an undo has kept and which existed before their creates, unless the request confirms each.
 pub(crate) fn unconfirmed_deletes(
     prepared: &PreparedPlan,
     marked: &BTreeSet<RowId>,
@@ -121,7 +121,7 @@ pub(crate) fn unconfirmed_deletes(
                 && matches!(step.action, Action::Delete { replacing: false } | Action::Replace)
         };
         let (Some(step), Some(takeover)) =
-            (plan.steps.iter().find(deletes), Takeover::from_row(row, catalog))
+            (plan.steps.iter().find(deletes), Takeover::from_row(row, catalog).filter(Takeover::is_certain))
         else {
             continue;
         };

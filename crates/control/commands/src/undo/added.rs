@@ -3,14 +3,14 @@
 use formwork_core_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, mask};
 
 /// A property or a nested key that only the later declaration has.
-pub(crate) struct Added {
-    pub(crate) path: Path,
+pub(super) struct Added {
+    pub(super) path: Path,
     /// Whether its provider keeps the value if it is omitted again.
-    pub(crate) has_default: bool,
+    pub(super) has_default: bool,
 }
 
 /// The values that `later` declares and `earlier` does not, apart from secrets. Both are masked.
-pub(crate) fn added(schema: &Schema, earlier: &Json, later: &Json) -> Vec<Added> {
+pub(super) fn added(schema: &Schema, earlier: &Json, later: &Json) -> Vec<Added> {
     let mut found = Vec::new();
     for (name, value) in later.as_object().into_iter().flatten() {
         if let Some(property) = schema.property(name) {
@@ -69,7 +69,7 @@ fn visit(
 
 /// The value that a read has at a path, if a declaration can send it. Some providers answer an empty text for no value, and refuse
 /// it as an input.
-pub(crate) fn sendable(read: &Stored, path: &Path) -> Option<Stored> {
+pub(super) fn sendable(read: &Stored, path: &Path) -> Option<Stored> {
     let mut value = read.clone();
     for segment in path.segments() {
         // A provider returns a block as a list of one.
@@ -80,7 +80,7 @@ pub(crate) fn sendable(read: &Stored, path: &Path) -> Option<Stored> {
 }
 
 /// Whether a value is one that providers return for a property which is not set.
-pub(crate) fn is_blank(value: &Json) -> bool {
+pub(super) fn is_blank(value: &Json) -> bool {
     match value {
         Json::Null | Json::Bool(false) => true,
         Json::Array(items) => items.is_empty(),

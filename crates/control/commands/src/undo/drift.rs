@@ -10,7 +10,7 @@ use std::convert::Infallible;
 
 /// The drift of an object, as the values to send in place of those that were sent. `None` stands for a removed one. A list
 /// counts as one value. A changed secret is left out, since a read has only its digest.
-pub(crate) fn drifted_values(
+pub(super) fn drifted_values(
     rules: &dyn TypeRules,
     object: &Object,
     live: &Stored,

@@ -1,143 +1,134 @@
-//! Sets properties back to their earlier values, for restores and rollbacks.
+//! The one undo, which serves `--on-failure restore` and `rollback`.
 //!
-//! An earlier declaration does not give those values by itself. It omits the properties that were added later (`added.rs`), its
-//! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
-//! it is adjusted to send the values themselves, while the state records it as it was.
+//! A command selects the [`Changes`] to take back: `restore/` from one journal, and `rollback/` from a stack's history.
+//! [`Undoer::undo`] declares each resource as it was (`declare.rs`), with its earlier values (`values.rs`) and secrets
+//! (`secrets.rs`), and plans that. A resource stays as it is if an earlier file is not at hand (`files.rs`), if its object has
+//! gained data or may be older than its create (`older_objects.rs`), or if another that stays needs it (`needs.rs`). The rest is
+//! then planned again. An [`UndoScope`] has the part in which the commands differ.
 
 mod added;
+mod adjustment;
+mod before;
+mod change;
+mod composed;
+mod declare;
 mod drift;
+mod files;
+mod needs;
+mod older_objects;
 mod references;
 pub mod restore;
 pub mod rollback;
-mod shared_secrets;
+mod secrets;
+mod values;
 
-pub(crate) use references::{Pinning, pin_references};
+use crate::planning::desired_state::PlannedState;
+use crate::planning::options::PlanOptions;
+use crate::planning::{FormaPlanInput, FormaPlanner};
+use async_trait::async_trait;
+use change::{Changes, Reason, StayCause};
+use declare::Declarations;
+use formwork_core_model::{ErrorCode, ProjectId, Subject};
+use formwork_deploy::authorise::AuthorisedCaller;
+use formwork_services::error::ControlError;
+use references::ChangedReferences;
+use secrets::EarlierSecrets;
+use std::ops::ControlFlow;
 
-use formwork_core_model::{
-    Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,
-    Stored, StoredLeaf, Subject, with_value,
-};
-use formwork_deploy::authorise::each_ref;
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
-use std::collections::BTreeMap;
-
-/// The adjustments of a plan's declarations, by the rows that they were rebuilt from.
-pub(crate) type Adjustments = BTreeMap<RowId, Adjustment>;
-
-/// The values that one earlier declaration sends in place of its own.
-#[derive(Clone)]
-pub(crate) struct Adjustment {
-    /// The record of the object that the declaration was rebuilt from.
-    earlier: Object,
-    /// The declaration's own `dependsOn`.
-    depends_on: Vec<RefTarget>,
-    recorded: RecordedValues,
+/// The resources that an undo plans.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// Only those that it takes back, in any stacks.
+    Changed,
+    /// All of one stack. The others are declared as they are now.
+    Stack,
 }
 
-impl Adjustment {
-    pub(crate) fn new(resource: &ResourceDesired, earlier: Object) -> Self {
-        Self {
-            earlier,
-            depends_on: resource.metadata.lifecycle().depends_on.clone(),
-            recorded: RecordedValues::default(),
-        }
-    }
+/// A command's part in its undo: how it loads and starts a plan, and which refusals it plans around.
+#[async_trait]
+trait UndoScope: Sync {
+    type Output: Send;
 
-    /// Makes a declaration send a value at a path, or omit it. Returns false, and changes nothing, if the value has a secret
-    /// that the declaration lacks.
-    pub(crate) fn set(
-        &mut self,
-        resource: &mut ResourceDesired,
-        path: &Path,
-        value: Option<&Stored>,
-    ) -> bool {
-        let mut declare =
-            |inner: &Path, leaf: &StoredLeaf| match (leaf, resource.properties.at(&path.join(inner))) {
-                (StoredLeaf::Resolved { sent, .. }, _) => Ok(Some(Expr::Plain(sent.clone()))),
-                (_, Some(secret @ Expr::Leaf(_))) => Ok(Some(secret)),
-                _ => Err(()),
-            };
-        let Ok(value) = value.map_or(Ok(None), |value| value.try_map(&mut declare)) else { return false };
-        // The resource still depends on those that it no longer takes a value from.
-        let mut lifecycle = resource.metadata.lifecycle().clone();
-        lifecycle.depends_on.extend(referred_in(&resource.properties.at(path).unwrap_or_default()));
-        resource.metadata = resource.metadata.with_lifecycle(lifecycle);
-        resource.properties = with_value(&resource.properties, path, value);
-        self.recorded.sent.push((path.clone(), self.earlier.sent.at(path)));
-        true
-    }
+    /// Loads the input for some declarations, or ends an undo that needs no plan.
+    async fn load(
+        &self,
+        changes: &Changes,
+        declarations: Declarations,
+    ) -> Result<ControlFlow<Self::Output, (FormaPlanInput, PlanOptions)>, ControlError>;
 
-    /// Like [`set`](Self::set), for a value that is drift afterwards.
-    pub(crate) fn set_as_drift(
-        &mut self,
-        resource: &mut ResourceDesired,
-        path: &Path,
-        value: Option<&Stored>,
-    ) -> bool {
-        let is_set = self.set(resource, path, value);
-        if is_set {
-            let property: Path = path.segments().iter().take(1).cloned().collect();
-            let answered = self.earlier.echo.at(&property);
-            self.recorded.echo.push((property, answered));
-        }
-        is_set
-    }
+    /// Adds the command's records to a plan, passes it through the guards, and shows or starts it.
+    async fn finish(
+        &self,
+        changes: &Changes,
+        planned: PlannedState,
+        references: ChangedReferences,
+    ) -> Result<Self::Output, ControlError>;
 
-    /// Like [`set`](Self::set), for a value that the state is to record as it is sent.
-    pub(crate) fn set_as_declared(
-        &mut self,
-        resource: &mut ResourceDesired,
-        path: &Path,
-        value: Option<&Stored>,
-    ) {
-        if self.set(resource, path, value) {
-            self.recorded.sent.retain(|(own, _)| !path.contains(own));
-            self.recorded.echo.retain(|(own, _)| !path.contains(own));
-        }
-    }
-
-    /// Whether a value was set at, in or around a path.
-    pub(crate) fn overlaps(&self, path: &Path) -> bool {
-        self.recorded.sent.iter().any(|(own, _)| own.contains(path) || path.contains(own))
-    }
+    /// Takes something out of the undo after an error, or returns that error.
+    fn narrow(&self, changes: &mut Changes, error: ControlError) -> Result<(), ControlError>;
 }
 
-/// Makes the steps of a plan record their declarations without the adjustments.
-pub(crate) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments: &Adjustments) {
-    let mut adjusted = BTreeMap::new();
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            let adjustment = source_row(resource).and_then(|row| adjustments.get(&row));
-            if let Some(adjustment) = adjustment.filter(|adjustment| !adjustment.recorded.sent.is_empty()) {
-                adjusted.insert(key_in(&stack.id, resource), adjustment);
+/// Takes changes back for one caller.
+struct Undoer<'a> {
+    planner: &'a FormaPlanner,
+    caller: &'a AuthorisedCaller,
+    project: &'a ProjectId,
+    extent: Extent,
+    /// The earlier secrets that the command has at hand.
+    secrets: &'a EarlierSecrets,
+}
+
+impl Undoer<'_> {
+    /// Takes back as much of the changes as it safely can. Each round but the last leaves more as it is.
+    async fn undo<S: UndoScope>(&self, mut changes: Changes, scope: &S) -> Result<S::Output, ControlError> {
+        secrets::open_present(&self.planner.services, &mut changes).await?;
+        loop {
+            needs::keep_needed(&mut changes);
+            match Box::pin(self.attempt(&mut changes, scope)).await {
+                Ok(Some(output)) => return Ok(output),
+                Ok(None) => {}
+                Err(error) if keep_data(&mut changes, &error) => {}
+                Err(error) => scope.narrow(&mut changes, error)?,
             }
         }
     }
-    for step in plan.steps.iter_mut().filter(|step| !step.deletes_object()) {
-        let Some(adjustment) = adjusted.get(&key_of(step)) else { continue };
-        let ignored = step.metadata.lifecycle().ignore_changes.clone();
-        step.metadata = step.metadata.with_lifecycle(Lifecycle::new(adjustment.depends_on.clone(), ignored));
-        if step.has_inputs() {
-            step.recorded = Some(Box::new(adjustment.recorded.clone()));
+
+    /// Plans and finishes the undo; `None` if a further resource has turned out to stay.
+    async fn attempt<S: UndoScope>(
+        &self,
+        changes: &mut Changes,
+        scope: &S,
+    ) -> Result<Option<S::Output>, ControlError> {
+        let Some((declarations, mut adjustments)) = self.declare(changes).await? else { return Ok(None) };
+        let (mut input, options) = match scope.load(changes, declarations).await? {
+            ControlFlow::Continue(loaded) => loaded,
+            ControlFlow::Break(output) => return Ok(Some(output)),
+        };
+        values::keep_later_changes(changes, &mut input, &mut adjustments, &self.planner.services.catalog);
+        let references = Box::pin(self.pin_references(&mut input, &mut adjustments)).await;
+        let options = PlanOptions { keeps_safeguards: true, puts_back: true, ..options };
+        let mut planned = self.planner.plan_desired(self.caller, input, options).await?;
+        adjustment::record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
+        if let Some(view) = &planned.input.view {
+            view.unmask(&mut planned.output.plan);
+        }
+        if Box::pin(files::leave_unreturnable(self.planner, changes, &planned)).await? {
+            return Ok(None);
+        }
+        scope.finish(changes, planned, references).await.map(Some)
+    }
+}
+
+/// Keeps the objects that the guards have found to hold data. Returns whether there were any.
+fn keep_data(changes: &mut Changes, error: &ControlError) -> bool {
+    let mut has_kept = false;
+    for diagnostic in &error.diagnostics {
+        if diagnostic.precise_code == Some(ErrorCode::UnmanagedContents)
+            && let Some(Subject::Row(row)) = diagnostic.subject.as_deref()
+            && let Some(change) = changes.get_mut(row).filter(|change| !change.is_forced)
+        {
+            has_kept |= change.keep_object(Reason::new(StayCause::Data, &diagnostic.message));
         }
     }
-}
-
-/// The row that a declaration was rebuilt from.
-pub(crate) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
-    match Subject::at(&resource.path)? {
-        Subject::Row(row) => Some(row),
-        Subject::New(..) => None,
-    }
-}
-
-/// The resources that a value refers to.
-pub(crate) fn referred_in(value: &Expr) -> Vec<RefTarget> {
-    let mut referred = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| referred.push(reference.to.clone())));
-    referred
-}
-
-fn key_in(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
-    (stack.clone(), resource.type_name.clone(), resource.label.clone())
+    has_kept
 }

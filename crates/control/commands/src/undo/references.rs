@@ -1,59 +1,53 @@
 //! Pins the references of earlier declarations that lead to other values by now: they send the values that they had.
 
-use super::{Adjustments, key_in, referred_in, source_row};
-use crate::planning::{FormaPlanInput, FormaPlanner};
+use super::adjustment::{Adjustments, key_in, referred_in, source_row};
+use super::{Extent, Undoer};
+use crate::planning::FormaPlanInput;
 use crate::records::from_rows::by_id;
 use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,
 };
-use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_engine_core::names;
 use formwork_forma_model::stack_id;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The references that may be pinned. One to a secret never is, since the state has only its digest.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Pinning {
-    /// All but those to an object that is created again, and so may have another id.
-    All,
-    /// Those to data sources and to other stacks, if their values are known and the earlier ones name no object that is gone.
-    Outside,
-}
-
 /// The references that lead to other values by now, by resource and path.
 #[derive(Default)]
-pub(crate) struct ChangedReferences {
-    pub(crate) pinned: Vec<(Label, Path)>,
+pub(super) struct ChangedReferences {
+    pub(super) pinned: Vec<(Label, Path)>,
     /// Those that keep their present values, because the objects that they name were replaced or renamed.
-    pub(crate) followed: Vec<(Label, Path)>,
+    pub(super) followed: Vec<(Label, Path)>,
 }
 
-/// Pins the references of a loaded input. A trial plan shows their present values.
-pub(crate) async fn pin_references(
-    planner: &FormaPlanner,
-    caller: &AuthorisedCaller,
-    input: &mut FormaPlanInput,
-    adjustments: &mut Adjustments,
-    pinning: Pinning,
-) -> ChangedReferences {
-    let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-    if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
-        return ChangedReferences::default();
+impl Undoer<'_> {
+    /// Pins the references of a loaded input. A trial plan shows their present values.
+    pub(super) async fn pin_references(
+        &self,
+        input: &mut FormaPlanInput,
+        adjustments: &mut Adjustments,
+    ) -> ChangedReferences {
+        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
+        if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
+            return ChangedReferences::default();
+        }
+        let declared = input.desired.clone();
+        let trial = self.planner.consulted_plan(self.caller, input).await;
+        input.desired = declared;
+        // The real plan reports the error.
+        trial.map(|trial| pin(&trial.plan, input, adjustments, self.extent)).unwrap_or_default()
     }
-    let declared = input.desired.clone();
-    let trial = planner.consulted_plan(caller, input).await;
-    input.desired = declared;
-    // The real plan reports the error.
-    trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()
 }
 
+/// An undo of some resources pins all references but those to an object that is created again, and so may have another id. That of
+/// a stack pins those to data sources and to other stacks, if their values are known and the earlier ones name no object that is
+/// gone. A reference to a secret is never pinned, since the state has only its digest.
 fn pin(
     trial: &Plan,
     input: &mut FormaPlanInput,
     adjustments: &mut Adjustments,
-    pinning: Pinning,
+    extent: Extent,
 ) -> ChangedReferences {
     let rows = by_id(&input.rows);
     let declaring = trial.steps.iter().filter(|step| !step.deletes_object() && step.action != Action::Forget);
@@ -63,9 +57,9 @@ fn pin(
     let mut changed = ChangedReferences::default();
     for stack in &mut input.desired.stacks {
         let may_pin = |to: &RefTarget| {
-            referent(&stack.id, to).is_some_and(|key| match pinning {
-                Pinning::All => !created.contains(&key),
-                Pinning::Outside => key.0 != stack.id || trial.is_data_source(&key.1),
+            referent(&stack.id, to).is_some_and(|key| match extent {
+                Extent::Changed => !created.contains(&key),
+                Extent::Stack => key.0 != stack.id || trial.is_data_source(&key.1),
             })
         };
         for resource in
@@ -87,9 +81,9 @@ fn pin(
                     .as_ref()
                     .and_then(|after| after.at(&path))
                     .is_none_or(|value| value.is_known());
-                let is_free = match pinning {
-                    Pinning::All => referred.iter().all(may_pin),
-                    Pinning::Outside => is_known && referred.iter().any(may_pin),
+                let is_free = match extent {
+                    Extent::Changed => referred.iter().all(may_pin),
+                    Extent::Stack => is_known && referred.iter().any(may_pin),
                 };
                 if !is_free || !has_changed(&earlier, present) {
                     continue;
@@ -102,7 +96,7 @@ fn pin(
                         .filter(|key| key.0 != stack.id && !trial.is_data_source(&key.1));
                     key.is_some_and(|key| has_lost_name(&input.rows, &key, &earlier, present))
                 };
-                if pinning == Pinning::Outside && has_followed && referred.iter().any(is_dangling) {
+                if extent == Extent::Stack && has_followed && referred.iter().any(is_dangling) {
                     changed.followed.push((resource.label.clone(), path));
                 } else if adjustment.set(resource, &path, Some(&earlier)) {
                     changed.pinned.push((resource.label.clone(), path));

@@ -62,8 +62,9 @@ pub struct AssessRequest<'a> {
 pub enum PlannedCommand {
     /// The apply of a forma.
     Apply,
-    Restore {
-        /// The rows whose drift it must not overwrite.
+    /// A restore or a rollback.
+    Undo {
+        /// The rows whose drift a restore must not overwrite.
         keeps_drift: BTreeSet<RowId>,
     },
     Rotate {
@@ -72,7 +73,7 @@ pub enum PlannedCommand {
     },
     /// An auto-reconcile policy, or the reaping of a target.
     Policy,
-    /// A rollback, a destroy, a state edit, a template or a saved plan.
+    /// A destroy, a state edit, a template or a saved plan.
     Other,
 }
 

@@ -91,6 +91,11 @@ impl<'a> Takeover<'a> {
         output(self.object, EXISTED).is_some()
     }
 
+    /// Whether the object is known to have existed before its create.
+    pub fn is_certain(&self) -> bool {
+        self.is_certain
+    }
+
     /// The reason not to delete the object, as a clause.
     pub fn reason(&self) -> &'static str {
         if self.is_certain {

@@ -10,6 +10,7 @@ pub mod origin;
 pub mod outputs;
 pub mod paused;
 pub mod policies;
+pub(crate) mod rolled_back;
 pub mod root_states;
 pub mod secret_outputs;
 pub mod settings;
@@ -135,6 +136,9 @@ pub struct StackDoc {
     /// The rows whose writes had replaced something when a restore or a rollback was to undo them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) undo_marks: UndoMarks,
+    /// The changes that rollbacks have taken back since its whole source was last applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rolled_back: Vec<rolled_back::RolledBack>,
 }
 
 /// A stack that was renamed. The time distinguishes it from a later stack with the same label.
@@ -194,6 +198,7 @@ impl StackDoc {
             root_states: before.root_states,
             after: before.after,
             undo_marks: before.undo_marks,
+            rolled_back: before.rolled_back,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
                 Mode::Patch => stack.safeguards.or(before.safeguards),
@@ -467,6 +472,9 @@ pub(super) fn record_writes(
             }
             // The other resources are still those of the earlier file.
             let is_partial = !forma.selection.only.is_empty() || !forma.selection.exclude.is_empty();
+            if !is_partial {
+                after.rolled_back.clear();
+            }
             if is_partial && before.resources_file.is_some() && !origin.may_take_over() {
                 after.source_file.clone_from(&before.source_file);
                 after.resources_file.clone_from(&before.resources_file);
@@ -487,6 +495,7 @@ pub(super) fn record_writes(
             && before.added_by_other_files == after.added_by_other_files;
         let is_same_otherwise = before.lookups == after.lookups
             && before.after == after.after
+            && before.rolled_back == after.rolled_back
             && before.root_states == after.root_states
             && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
         if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {

@@ -1,13 +1,14 @@
 //! Prepares an apply for its restore: warns of the steps that cannot be undone, and keeps the facts that it will overwrite.
 
-use super::before::Before;
 use super::records::EarlierRecords;
 use super::{Restorer, limits};
 use crate::formae::RestoreOnFailure;
 use crate::start::AppliedForma;
+use crate::undo::before::Before;
+use crate::undo::secrets::EarlierSecrets;
 use async_trait::async_trait;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, ErrorCode, InstanceKey, Json, ProjectId, Row, RowId, Sealed, Secret};
+use formwork_core_model::{Action, ErrorCode, InstanceKey, Json, ProjectId, Row, RowId, Secret};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -21,10 +22,7 @@ use std::sync::Arc;
 
 /// The facts from before an apply that neither the state nor the history has.
 pub(super) struct RestoreInputs {
-    /// The secrets that the apply replaces, by the hexadecimal form of their digests.
-    pub(super) secrets: BTreeMap<String, Secret<Json>>,
-    /// The declarations of the secret strings that the apply changes, in wire format and by the same digests.
-    pub(super) texts: BTreeMap<String, Secret<Json>>,
+    pub(super) secrets: EarlierSecrets,
     /// The objects that the apply may change.
     pub(super) before: BTreeMap<RowId, Before>,
     pub(super) records: EarlierRecords,
@@ -55,39 +53,20 @@ impl RestoreInputs {
             || ControlError::new(ErrorCode::SecretNotDecryptable, "Its record cannot be decrypted.");
         let opened = key.open(&associated_data(&note.project), &note.inputs).map_err(|_| unreadable())?;
         let stored: StoredInputs = serde_json::from_slice(opened.expose()).map_err(|_| unreadable())?;
-        let StoredInputs { secrets, texts, before, records, data_sources, environment, project_rules } =
-            stored;
+        let concealed = |all: BTreeMap<String, Json>| -> BTreeMap<String, Secret<Json>> {
+            all.into_iter().map(|(digest, value)| (digest, Secret::new(value))).collect()
+        };
         Ok(Self {
-            secrets: secrets.into_iter().map(|(digest, value)| (digest, Secret::new(value))).collect(),
-            texts: texts.into_iter().map(|(digest, text)| (digest, Secret::new(text))).collect(),
-            before,
-            records,
-            data_sources,
+            secrets: EarlierSecrets { plaintexts: concealed(stored.secrets), texts: concealed(stored.texts) },
+            before: stored.before,
+            records: stored.records,
+            data_sources: stored.data_sources,
             options: RequestOptions {
-                environment,
-                project_rules: Arc::new(project_rules),
+                environment: stored.environment,
+                project_rules: Arc::new(stored.project_rules),
                 ..RequestOptions::default()
             },
         })
-    }
-
-    /// Encrypts the inputs, bound to their project.
-    fn seal(self, key: &InstanceKey, project: &ProjectId) -> Sealed {
-        let stored = StoredInputs {
-            secrets: self
-                .secrets
-                .into_iter()
-                .map(|(digest, value)| (digest, value.expose().clone()))
-                .collect(),
-            texts: self.texts.into_iter().map(|(digest, text)| (digest, text.expose().clone())).collect(),
-            before: self.before,
-            records: self.records,
-            data_sources: self.data_sources,
-            environment: self.options.environment,
-            project_rules: Arc::unwrap_or_clone(self.options.project_rules),
-        };
-        let plaintext = Secret::new(serde_json::json!(stored).to_string());
-        key.seal(&associated_data(project), plaintext.expose().as_bytes())
     }
 }
 
@@ -103,21 +82,26 @@ impl RestoreOnFailure for Restorer {
         if prepared.plan.restore != Some(RestoreRole::Apply) {
             return Ok(());
         }
-        let secrets = self.earlier_secrets(caller, prepared).await?;
-        let warnings = limits::warnings(prepared, &self.services.catalog, &secrets.lost);
+        let (secrets, lost_inputs) = self.earlier_secrets(caller, prepared).await?;
+        let warnings = limits::warnings(prepared, &self.services.catalog, &lost_inputs);
         prepared.warnings.extend(warnings);
         if intent == Intent::Run {
+            let exposed = |all: BTreeMap<String, Secret<Json>>| -> BTreeMap<String, Json> {
+                all.into_iter().map(|(digest, value)| (digest, value.expose().clone())).collect()
+            };
             let records = EarlierRecords::before(&*self.services.reader, prepared).await?;
-            let data_sources = data_sources(prepared);
-            let inputs = RestoreInputs {
-                secrets: secrets.found,
-                texts: secrets.texts,
+            let stored = StoredInputs {
+                secrets: exposed(secrets.plaintexts),
+                texts: exposed(secrets.texts),
                 before: Before::all(prepared),
                 records,
-                data_sources,
-                options: options.clone(),
+                data_sources: data_sources(prepared),
+                environment: options.environment.clone(),
+                project_rules: BTreeMap::clone(&options.project_rules),
             };
-            prepared.restore_inputs = Some(inputs.seal(&self.services.key, &prepared.plan.project));
+            let plaintext = Secret::new(serde_json::json!(stored).to_string());
+            let bound_to = associated_data(&prepared.plan.project);
+            prepared.restore_inputs = Some(self.services.key.seal(&bound_to, plaintext.expose().as_bytes()));
         }
         Ok(())
     }

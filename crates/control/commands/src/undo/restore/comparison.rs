@@ -1,9 +1,9 @@
 //! Compares an object after a restore with the one that the apply has found. It names paths and no values, since anyone who may
 //! see the apply can read the report.
 
-use super::before::Before;
-use super::secrets::read_digest;
 use crate::undo::added::{Added, added, is_blank, sendable};
+use crate::undo::before::Before;
+use crate::undo::secrets::read_digest;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::UNDECLARABLE;
 use formwork_core_model::{

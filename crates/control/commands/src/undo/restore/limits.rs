@@ -3,25 +3,26 @@
 //! The plan of the apply warns of each such step.
 
 use super::obstacle::Obstacle;
-use super::values::reads_own_values;
+use super::secrets::LostInputs;
 use crate::records::from_rows::by_id;
 use crate::undo::added::{added, sendable};
+use crate::undo::values::reads_own_values;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Json, Metadata,
-    Object, Patch, Path, Plan, Planned, Row, RowRef, Segment, Step, StepId, Stored, Tree, stricter,
+    Object, Patch, Path, Plan, Planned, Row, RowRef, Segment, Step, Stored, Tree, stricter,
 };
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::steps::stack_name;
 use formwork_services::types::catalog::TypeCatalog;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A warning for each step that cannot be undone. `lost_inputs` has the clauses about secrets and files.
 pub(super) fn warnings(
     prepared: &PreparedPlan,
     catalog: &TypeCatalog,
-    lost_inputs: &BTreeMap<StepId, Vec<String>>,
+    lost_inputs: &LostInputs,
 ) -> Vec<Diagnostic> {
     let plan = &*prepared.plan;
     let rows = by_id(&prepared.rows);

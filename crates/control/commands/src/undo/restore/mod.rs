@@ -1,28 +1,27 @@
 //! `--on-failure restore`: undoes a failed apply with a second, ordinary operation.
 //!
 //! Before the apply, `arming.rs` keeps the facts that it is about to overwrite, and `limits.rs` names the steps that cannot be
-//! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
-//! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
-//! At the end, `reading.rs` reads the objects again for the report.
+//! undone. After its failure, `journal.rs` selects the changes to undo, and `scope.rs` passes their plan through the guards. A
+//! resource that a guard refuses stays, and the rest is planned again (`refusals.rs`). At the end, `reading.rs` reads the objects
+//! again for the report.
 //!
 //! A `RestoreNote` records that an apply wants a restore.
 
 mod arming;
-mod before;
-mod change;
 mod checks;
 mod comparison;
+mod journal;
 mod limits;
 mod obstacle;
 mod outcomes;
-mod planning;
 mod reading;
 mod records;
 mod refusals;
+mod scope;
 mod secrets;
-mod survey;
-mod values;
 
+use super::needs::keep_needed;
+use super::{Extent, Undoer};
 use crate::planning::FormaPlanner;
 use formwork_core_model::restore::{restore_id, restored_apply};
 use formwork_core_model::target::is_target;
@@ -43,6 +42,7 @@ use formwork_services::services::Services;
 use formwork_store_core::{LeaseHolder, Record as _, RestoreRecord, Store, StoredRecord};
 use futures_util::future::BoxFuture;
 use refusals::is_about_access;
+use scope::RestoreScope;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -219,7 +219,20 @@ impl Restorer {
             {
                 let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
                 pending.is_due = true;
-                pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
+                let mut changes = self.select_changes(id, &plan, &inputs, RestoreDeletes::Confirmed).await?;
+                keep_needed(&mut changes);
+                for change in changes.values().filter(|change| change.is_losing_object()) {
+                    let now = &change.now;
+                    let replacement = change.applied.replacements.last().map(|new| &new.native_id);
+                    pending.deletes.push(RollbackDelete {
+                        stack: stack_name(&plan, &now.stack).into(),
+                        type_name: now.type_name.clone(),
+                        label: now.label.clone(),
+                        native_id: replacement
+                            .or(now.current.as_ref().map(|object| &object.native_id))
+                            .cloned(),
+                    });
+                }
             }
             pending.deletes.retain(|delete| !is_target(&delete.type_name));
             Ok(pending)
@@ -282,22 +295,25 @@ impl Restorer {
             self.pipeline.authoriser.authorise(&principal, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
         let inputs = arming::RestoreInputs::open(&self.services.key, &note.doc)?;
-        let mut survey = self.survey(apply, plan, &inputs, deletes).await?;
-        loop {
-            let Err(error) = self.start(&caller, &survey, &inputs).await else { return Ok(()) };
-            let is_unreachable = is_about_access(&error);
-            // A temporary error goes to the caller, which retries. Only a refusal narrows the restore.
-            if max_retries(&error) > 0
-                || !survey.has_work()
-                || is_unreachable && unreachable == Unreachable::Retry
-            {
-                return Err(error);
-            }
-            survey.narrow_after(&error);
-            if is_unreachable && unreachable == Unreachable::Postpone && !survey.has_work() {
-                return Err(error);
-            }
-        }
+        let changes = self.select_changes(apply, &plan, &inputs, deletes).await?;
+        let caller = &caller;
+        let scope = RestoreScope {
+            restorer: self,
+            caller,
+            apply,
+            applied: &plan,
+            inputs: &inputs,
+            deletes,
+            unreachable,
+        };
+        let undoer = Undoer {
+            planner: &self.planner,
+            caller,
+            project: &plan.project,
+            extent: Extent::Changed,
+            secrets: &inputs.secrets,
+        };
+        undoer.undo(changes, &scope).await
     }
 
     /// Why an apply is not undone at all, as a clause.
@@ -316,7 +332,7 @@ impl Restorer {
                 "the state comes from a backup, so the objects may have changed since".to_owned(),
             ));
         }
-        if survey::is_past_return(plan, &self.services.reader.journal(apply).await?) {
+        if journal::is_past_return(plan, &self.services.reader.journal(apply).await?) {
             let reason = "every step but the final deletes has succeeded; the next apply repeats those";
             return Ok(Some(reason.to_owned()));
         }

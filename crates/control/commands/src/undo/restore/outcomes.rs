@@ -1,20 +1,17 @@
 //! The outcomes that a restore intends, and the baseline with which its objects are compared afterwards.
 
-use super::arming::RestoreInputs;
-use super::change::{ChangedResource, RestoreAction};
 use super::comparison::{Baseline, Expectation, Proof};
+use super::journal::has_drawn;
 use super::limits::gains_safeguard;
 use super::obstacle::Obstacle;
-use super::planning::Declaration;
-use super::survey::Survey;
+use crate::undo::change::{Change, Changes, StayCause, UndoAction, steps_by_change};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::group::{GroupChanges, InnerAction};
-use formwork_core_model::{Action, DeletionPolicy, Plan, Row, RowId, Step};
+use formwork_core_model::{Action, DeletionPolicy, Plan, Row, Step};
 use formwork_deploy::shared::restore::{ReportEntry, RestoreOutcome, RestoredResource};
 use formwork_deploy::shared::steps::{changes_state, stack_name};
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_services::types::catalog::TypeCatalog;
-use std::collections::BTreeMap;
 
 /// The outcome of a resource whose steps succeed.
 struct Intended {
@@ -25,47 +22,45 @@ struct Intended {
 
 /// The report's entries for the case that every step of the restore's `plan` succeeds, and their baseline.
 pub(super) fn intended_report(
-    survey: &Survey,
-    inputs: &RestoreInputs,
-    declarations: &[Declaration],
+    changes: &Changes,
+    applied: &Plan,
     plan: Option<&Plan>,
     catalog: &TypeCatalog,
 ) -> (Vec<ReportEntry>, Baseline) {
-    let declared: BTreeMap<&RowId, &Declaration> =
-        declarations.iter().map(|declaration| (&declaration.row, declaration)).collect();
-    let mut by_row = steps_by_row(declarations, plan);
+    let mut by_change = plan.map(|plan| steps_by_change(changes, plan)).unwrap_or_default();
     let mut entries = Vec::new();
     let mut baseline = Baseline::default();
-    for (id, change) in survey.changes.iter().chain(&survey.untouched) {
-        if survey.plan.is_data_source(&change.now.type_name) {
-            continue;
-        }
-        let steps = by_row.remove(id).unwrap_or_default();
+    for (id, change) in changes.iter().filter(|(_, change)| !applied.is_data_source(&change.now.type_name)) {
+        let mut steps = by_change.remove(id).unwrap_or_default();
+        steps.retain(|step| changes_state(step));
         let is_written = steps.iter().any(|step| step.action.has_effect());
         // A failed update that has left nothing to undo has dropped nothing either.
-        let losses =
-            if change.has_failed && !is_written && !change.is_staying() { &[][..] } else { &change.losses };
+        let losses = if change.applied.has_failed && !is_written && !change.is_staying() {
+            &[][..]
+        } else {
+            &change.applied.losses
+        };
         // An object that went with a replaced one is still in its row, and only the restore's read has found it gone.
         let is_lost = change.has_lost_object()
             || steps.iter().any(|step| step.action == Action::Create && !step.recreates_lost())
-            || change.write.is_none()
+            || change.applied.write.is_none()
                 && plan.is_some_and(|plan| steps.iter().any(|step| creates_in_group(plan, step)));
-        let Intended { outcome, mut reasons, proof } =
-            intended(survey, change, declared.get(id).copied(), losses, is_lost, catalog);
+        let Intended { outcome, mut reasons, proof } = intended(change, losses, is_lost, catalog);
         let notes = notes(change, losses);
         reasons.extend(notes.iter().cloned());
-        let unreached = survey.unreached.get(id).into_iter().flatten();
+        let unreached = change.applied.unreached.iter();
         reasons.extend(unreached.map(|user| format!("`{user}` lacks the new value until the next apply")));
         let destination = change.destination();
         let row = destination.as_ref().unwrap_or(&change.now);
         let resource = RestoredResource {
-            stack: stack_name(&survey.plan, &row.stack).to_owned(),
+            stack: stack_name(applied, &row.stack).to_owned(),
             type_name: row.type_name.to_string(),
             label: row.label.to_string(),
             outcome,
             reason: (!reasons.is_empty()).then(|| reasons.join("; ")),
             not_checked: Vec::new(),
-            lasting_effect: !losses.is_empty() || !change.runs.is_empty(),
+            lasting_effect: !losses.is_empty() || !change.applied.runs.is_empty(),
+            keeps_data: outcome == RestoreOutcome::Kept && keeps_data(change),
         };
         let entry = (!steps.is_empty() || !reasons.is_empty()).then_some(entries.len());
         if entry.is_some() {
@@ -74,21 +69,18 @@ pub(super) fn intended_report(
                 steps: steps.iter().map(|step| step.id).collect(),
             });
         }
-        let (Some(before), Some(earlier)) =
-            (inputs.before.get(id), change.then.as_ref().and_then(|then| then.current.clone()))
-        else {
+        let (Some(before), Some(earlier)) = (&change.applied.before, change.earlier()) else {
             continue;
         };
         // Targets and generators are only in the state.
         if change.is_target() || is_generator(&row.type_name) {
             continue;
         }
-        if !before.is_read && change.write.is_none() && !is_written {
+        if !before.is_read && change.applied.write.is_none() && !is_written {
             continue;
         }
-        let write =
-            change.write.filter(|_| change.reinstatement().is_none()).and_then(|step| survey.plan.step(step));
-        let mut sources = change.now.references.iter().filter_map(|source| survey.changes.get(source));
+        let write = change.applied.write.as_ref().filter(|_| change.reinstatement().is_none());
+        let mut sources = change.now.references.iter().filter_map(|source| changes.get(source));
         baseline.0.push(Expectation {
             row: id.clone(),
             stack: row.stack.clone(),
@@ -97,14 +89,19 @@ pub(super) fn intended_report(
             proof,
             notes,
             before: before.clone(),
-            earlier,
+            earlier: earlier.clone(),
             write: write.map(|step| step.id),
-            compares_digests: (write.is_some() || is_written)
-                && !sources.any(ChangedResource::has_lost_marks),
-            generator: survey.rotated.get(id).cloned(),
+            compares_digests: (write.is_some() || is_written) && !sources.any(Change::has_lost_marks),
+            generator: change.applied.generator.clone(),
         });
     }
     (entries, baseline)
+}
+
+/// Whether the object that a resource keeps has gained data, or is needed by one that has.
+fn keeps_data(change: &Change) -> bool {
+    let replacement = change.kept.replacement.as_ref().map(|reason| &reason.cause);
+    change.stay_cause().or(replacement) == Some(&StayCause::Data)
 }
 
 fn creates_in_group(plan: &Plan, step: &Step) -> bool {
@@ -112,30 +109,10 @@ fn creates_in_group(plan: &Plan, step: &Step) -> bool {
         .is_some_and(|group| group.objects.iter().any(|object| object.action == InnerAction::Create))
 }
 
-/// Groups the steps by resource. A create may have another row, and is matched through its declaration.
-pub(super) fn steps_by_row<'a>(
-    declarations: &'a [Declaration],
-    plan: Option<&'a Plan>,
-) -> BTreeMap<&'a RowId, Vec<&'a Step>> {
-    let mut by_row: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-    for step in plan.into_iter().flat_map(|plan| &plan.steps).filter(|step| changes_state(step)) {
-        let is_declared_by = |declaration: &&Declaration| {
-            (&declaration.stack, &declaration.resource.type_name, &declaration.resource.label)
-                == (&step.stack, &step.type_name, &step.label)
-        };
-        let declared =
-            if step.action == Action::Create { declarations.iter().find(is_declared_by) } else { None };
-        if let Some(row) = declared.map(|declaration| &declaration.row).or(step.row.existing()) {
-            by_row.entry(row).or_default().push(step);
-        }
-    }
-    by_row
-}
-
 /// The effects of the apply that last, whatever a read shows.
-fn notes(change: &ChangedResource, losses: &[String]) -> Vec<String> {
+fn notes(change: &Change, losses: &[String]) -> Vec<String> {
     let mut notes: Vec<String> =
-        losses.iter().chain(&change.runs).map(|effect| format!("not undone: {effect}")).collect();
+        losses.iter().chain(&change.applied.runs).map(|effect| format!("not undone: {effect}")).collect();
     let is_better_guarded =
         |then| gains_safeguard(then, policy_of(&change.now), change.now.declared_metadata());
     if change.reinstatement().is_none() && change.then.as_ref().is_some_and(is_better_guarded) {
@@ -144,81 +121,64 @@ fn notes(change: &ChangedResource, losses: &[String]) -> Vec<String> {
     notes
 }
 
-fn intended(
-    survey: &Survey,
-    change: &ChangedResource,
-    declaration: Option<&Declaration>,
-    losses: &[String],
-    is_lost: bool,
-    catalog: &TypeCatalog,
-) -> Intended {
+fn intended(change: &Change, losses: &[String], is_lost: bool, catalog: &TypeCatalog) -> Intended {
     use RestoreOutcome::{Deleted, Kept, NotRestored, Recreated, Released, Restored};
     let bare = |outcome| Intended { outcome, reasons: Vec::new(), proof: Proof::None };
     let with = |outcome, reason: &str| Intended { reasons: vec![reason.to_owned()], ..bare(outcome) };
-    let lost_secrets = declaration.map_or(&[][..], |declaration| &declaration.lost_secrets);
+    let kept = &change.kept;
     match &change.intended {
-        RestoreAction::Stay(reason) if change.then.is_none() && change.is_taken_over => {
-            with(Kept, &format!("{reason}. An apply without it asks whether to forget or delete it"))
-        }
-        RestoreAction::Stay(reason) if change.then.is_none() => with(Kept, reason),
-        RestoreAction::Stay(reason) => {
+        UndoAction::Stay(reason) if change.then.is_none() => with(Kept, &reason.text),
+        UndoAction::Stay(reason) => {
             let is_same_object =
-                !change.has_moved() && change.replacements.is_empty() && !change.now.is_unready();
+                !change.has_moved() && change.applied.replacements.is_empty() && !change.now.is_unready();
             let is_readable = is_same_object
-                && !change.rewrites
+                && !change.applied.rewrites
                 && losses.is_empty()
                 && !catalog.is_group(&change.now.type_name);
             Intended {
                 proof: if is_readable { Proof::WholeRead } else { Proof::None },
-                ..with(NotRestored, reason)
+                ..with(NotRestored, &reason.text)
             }
         }
-        RestoreAction::Delete => bare(Deleted),
-        RestoreAction::Release if change.write.is_some() && !Takeover::is_import(&change.now) => {
+        UndoAction::Delete => bare(Deleted),
+        UndoAction::Release if change.applied.write.is_some() && !Takeover::is_import(&change.now) => {
             with(NotRestored, "its object existed before, so it leaves the state with the apply's changes")
         }
-        RestoreAction::Release => bare(Released),
-        RestoreAction::Return if survey.has_drawn(change) => with(NotRestored, Obstacle::Drawn.reason()),
-        RestoreAction::Return if !lost_secrets.is_empty() => {
+        UndoAction::Release => bare(Released),
+        _ if has_drawn(change) => with(NotRestored, Obstacle::Drawn.reason()),
+        _ if !kept.secrets.is_empty() => {
             let reasons =
-                lost_secrets.iter().map(|path| format!("the secret `{path}` keeps its new value")).collect();
+                kept.secrets.iter().map(|path| format!("the secret `{path}` keeps its new value")).collect();
             Intended { reasons, ..bare(NotRestored) }
         }
-        RestoreAction::Return if change.stays_put => with(NotRestored, "its move is not undone"),
-        RestoreAction::Return if is_lost => {
+        _ if change.kept.place => with(NotRestored, "its move is not undone"),
+        _ if is_lost => {
             if catalog.hints().is_fully_described(&change.now.type_name) || change.is_secret_only(catalog) {
                 Intended { proof: Proof::Read, ..with(Recreated, "the apply had deleted its object") }
             } else {
                 with(Recreated, "the apply had deleted its object, with any data in it")
             }
         }
-        RestoreAction::Return if change.keeps_replacement.is_some() => {
-            let reason = change.keeps_replacement.as_deref().unwrap_or_default();
-            with(
-                Kept,
-                &format!(
-                    "it has its earlier object again, but its replacement stays: {reason}. Apply the earlier forma to delete it"
-                ),
-            )
+        _ if kept.replacement.is_some() => {
+            let reason = kept.replacement.as_ref().map_or("", |reason| &reason.text);
+            let text = format!(
+                "it has its earlier object again, but its replacement stays: {reason}. Apply the earlier forma to delete it"
+            );
+            with(Kept, &text)
         }
-        RestoreAction::Return if change.is_replaced() && policy_of(&change.now) != DeletionPolicy::Delete => {
-            let id = change.replacements.last().map_or("", |new| new.native_id.as_str());
-            with(
-                Kept,
-                &format!(
-                    "it has its earlier object again; its replacement `{id}` is retained, and leaves the state"
-                ),
-            )
+        _ if change.is_replaced() && policy_of(&change.now) != DeletionPolicy::Delete => {
+            let id = change.applied.replacements.last().map_or("", |new| new.native_id.as_str());
+            let text = format!(
+                "it has its earlier object again; its replacement `{id}` is retained, and leaves the state"
+            );
+            with(Kept, &text)
         }
-        RestoreAction::Return if !losses.is_empty() => bare(Recreated),
-        RestoreAction::Return => {
-            let changed = declaration
-                .filter(|_| change.write.is_some())
-                .into_iter()
-                .flat_map(|declaration| &declaration.changed_since);
+        _ if !losses.is_empty() => bare(Recreated),
+        UndoAction::Return | UndoAction::Unchanged => {
+            let changed = kept.changed_since.iter().filter(|_| change.applied.write.is_some());
             let mut reasons: Vec<String> =
                 changed.map(|path| format!("`{path}` was changed outside Formwork meanwhile")).collect();
-            reasons.extend(change.refused.values().cloned());
+            reasons.extend(kept.refused.values().cloned());
             Intended {
                 outcome: if reasons.is_empty() { Restored } else { NotRestored },
                 reasons,

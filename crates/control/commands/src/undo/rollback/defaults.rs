@@ -1,10 +1,10 @@
-//! Resets the provider's defaults that later operations have overridden.
+//! Finds the provider's defaults that later operations have overridden. Inside a group, a rollback cannot send them one by one.
 
-use super::past::Undone;
-use crate::undo::added::{added, sendable};
+use crate::undo::added::{added, is_blank, sendable};
+use crate::undo::change::{Change, Changes, UndoAction};
+use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, ErrorCode, Label, OperationId, Patch, Path, Plan, Row, RowId, Segment,
-    Step, Stored, same,
+    Action, Catalog as _, Json, OperationId, Patch, Path, Plan, Row, Segment, Step, Stored, same,
 };
 use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
@@ -15,66 +15,48 @@ use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A property with a provider's default that a later operation has declared.
-pub(super) struct Overridden {
-    /// The row of the earlier declaration.
-    pub(super) row: RowId,
-    label: Label,
-    pub(super) path: Path,
-    /// The value to return to, or why that cannot be sent.
-    pub(super) earlier: Result<Stored, &'static str>,
-}
-
-/// Finds them for the resources that exist both then and now. A property counts even if it is no longer declared, since it
+/// Notes them for the resources that exist both then and now. A property counts even if it is no longer declared, since it
 /// has kept its value.
-pub(super) async fn overridden_defaults(
+pub(super) async fn find_overridden(
     services: &Services,
-    undone: &[Undone],
+    changes: &mut Changes,
     to: &OperationId,
-) -> Result<Vec<Overridden>, ControlError> {
-    let mut plans: BTreeMap<&OperationId, Option<Arc<Plan>>> = BTreeMap::new();
-    let mut all = Vec::new();
-    for resource in undone {
-        let (Some(then), Some(now)) = (&resource.then, &resource.now) else { continue };
-        for (path, operation) in first_declarations(&services.catalog, resource) {
-            for id in [operation, to] {
+) -> Result<(), ControlError> {
+    let mut plans: BTreeMap<OperationId, Option<Arc<Plan>>> = BTreeMap::new();
+    for change in changes.values_mut().filter(|change| change.intended == UndoAction::Return) {
+        let Some(then) = &change.then else { continue };
+        for (path, operation) in first_declarations(&services.catalog, change) {
+            for id in [&operation, to] {
                 if !plans.contains_key(id) {
-                    plans.insert(id, services.reader.plan(id).await?);
+                    plans.insert(id.clone(), services.reader.plan(id).await?);
                 }
             }
-            let steps = plans[operation].iter().flat_map(|plan| &plan.steps);
+            let steps = plans[&operation].iter().flat_map(|plan| &plan.steps);
             let declaring: Vec<&Step> = steps.filter(|step| step.row.existing() == Some(&then.id)).collect();
-            let earlier = if is_restriction(now, &path) {
+            let earlier = if is_restriction(&change.now, property_of(&path)) {
                 Err("it limits what the object may do")
             } else {
                 earlier_value(then, &path, plans[to].as_deref(), &declaring)
             };
-            all.push(Overridden { row: then.id.clone(), label: then.label.clone(), path, earlier });
+            change.applied.defaults.insert(path, earlier);
         }
     }
-    Ok(all)
+    Ok(())
 }
 
 /// The first operation that has declared each such property of a resource, unless that is ignored or secret by now.
-fn first_declarations<'a>(catalog: &TypeCatalog, resource: &'a Undone) -> BTreeMap<Path, &'a OperationId> {
+fn first_declarations(catalog: &TypeCatalog, change: &Change) -> BTreeMap<Path, OperationId> {
     let mut first = BTreeMap::new();
-    let now = resource.row();
-    let (Some(earlier), Some(present), Some(rules)) =
-        (resource.then.as_ref().and_then(sent), sent(now), catalog.get(&now.type_name))
-    else {
-        return first;
-    };
-    if rules.abilities().data_source
-        || resource.then.as_ref().is_some_and(|then| then.type_name != now.type_name)
-    {
-        return first;
-    }
-    let earlier = earlier.masked();
+    let now = &change.now;
+    let earlier = change.earlier().filter(|earlier| earlier.type_name == now.type_name);
+    let rules = catalog.get(&now.type_name).filter(|rules| !rules.abilities().data_source);
+    let (Some(earlier), Some(present), Some(rules)) = (earlier, sent(now), rules) else { return first };
+    let earlier = earlier.sent.masked();
     let mut left = present;
-    for (operation, found) in &resource.versions {
+    for (operation, found) in &change.applied.versions {
         let defaults =
             added(rules.schema(), &earlier, &left.masked()).into_iter().filter(|added| added.has_default);
-        first.extend(defaults.map(|added| (added.path, operation)));
+        first.extend(defaults.map(|added| (added.path, operation.clone())));
         left = found;
     }
     first.retain(|path, _| {
@@ -84,28 +66,71 @@ fn first_declarations<'a>(catalog: &TypeCatalog, resource: &'a Undone) -> BTreeM
     first
 }
 
-impl Overridden {
-    /// The warning that a rollback's plan leaves the property as it is, if it does.
-    pub(super) fn remainder(&self, plan: &Plan) -> Option<Diagnostic> {
-        let Self { row, label, path, earlier } = self;
-        let reason = earlier.as_ref().err()?;
-        let resets = |step: &Step| match (&step.action, &step.patch) {
-            (Action::Create | Action::Replace, _) => true,
-            (_, Patch::Final(changes)) => changes.iter().any(|change| path.contains(&change.path)),
-            _ => false,
-        };
-        if plan.steps.iter().any(|step| step.row.existing() == Some(row) && resets(step)) {
-            return None;
-        }
-        let message = format!("`{label}.{path}` was added later, and is not rolled back: {reason}");
-        let warning =
-            Diagnostic::warning(ErrorCode::InvalidValue, Path::of(["resources", label.as_str()]), message);
-        Some(
-            warning
-                .refined(ErrorCode::CannotRollBack)
-                .hint("declare the value that it should have, and apply"),
-        )
+/// A message for each overridden default that the `steps` of a resource leave as it is.
+pub(super) fn remaining(change: &Change, steps: &[&Step], catalog: &TypeCatalog) -> Vec<String> {
+    let label = &change.now.label;
+    let mut messages = Vec::new();
+    if steps.iter().any(|step| matches!(step.action, Action::Create | Action::Replace)) {
+        return messages;
     }
+    for (path, earlier) in &change.applied.defaults {
+        let resets = |step: &&Step| matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|own| path.contains(&own.path)));
+        if let Err(reason) = earlier
+            && !steps.iter().any(resets)
+        {
+            messages.push(format!("`{label}.{path}` was added later, and is not rolled back: {reason}"));
+        }
+    }
+    if catalog.is_group(&change.now.type_name)
+        && let Some(attributes) = remaining_in_group(change, steps)
+    {
+        messages.push(format!(
+            "The defaults inside `{label}` are not checked: it gained an input later, and this rollback does not reset {attributes}"
+        ));
+    }
+    messages
+}
+
+/// The list of the attributes that stay different in a group which gained an input later, if there are any.
+fn remaining_in_group(group: &Change, steps: &[&Step]) -> Option<String> {
+    let earlier = group.earlier()?;
+    let present = group.now.current.as_ref()?;
+    let declared = earlier.sent.masked();
+    let mut versions = group.applied.versions.iter().map(|(_, sent)| sent).chain([&present.sent]);
+    if !versions.any(|sent| has_addition(&declared, &sent.masked())) {
+        return None;
+    }
+    let before = earlier.echo.masked();
+    let after = present.echo.masked();
+    let mut remaining = Vec::new();
+    for (address, attributes) in after[RESOURCES].as_object()? {
+        let Some(original) = before[RESOURCES].get(address) else { continue };
+        for (name, value) in attributes.as_object().into_iter().flatten() {
+            let is_alike = same(&original[name], value) || is_blank(&original[name]) && is_blank(value);
+            if !is_alike && !steps.iter().any(|step| changes_attribute(step, address, name)) {
+                remaining.push(format!("`{address}.{name}`"));
+            }
+        }
+    }
+    (!remaining.is_empty()).then(|| remaining.join(", "))
+}
+
+/// Whether `later` has a value, at any depth, where `earlier` has none.
+fn has_addition(earlier: &Json, later: &Json) -> bool {
+    match later {
+        Json::Null => false,
+        Json::Object(members) => members.iter().any(|(name, value)| has_addition(&earlier[name], value)),
+        Json::Array(items) => items.iter().enumerate().any(|(at, item)| has_addition(&earlier[at], item)),
+        _ => earlier.is_null(),
+    }
+}
+
+/// Whether a group's step changes an attribute, or makes its object anew.
+fn changes_attribute(step: &Step, address: &str, name: &str) -> bool {
+    let key = Segment::Key(name.into());
+    let group = GroupChanges::decode(step);
+    let Some(object) = group.objects.iter().find(|object| object.address == address) else { return false };
+    object.action.deletes() || object.attributes.iter().any(|change| change.path.first() == Some(&key))
 }
 
 /// The value of an undeclared property after the plan that a rollback returns to. The `declaring` steps of a later one may have
@@ -142,10 +167,10 @@ fn earlier_value(
     Ok(found)
 }
 
-fn is_restriction(row: &Row, path: &Path) -> bool {
-    let value = row.current.as_ref().and_then(|object| object.echo.at(path));
-    value
-        .is_some_and(|value| Platform::is_restriction(&row.type_name, property_of(path), &value.comparable()))
+/// Whether a property limits what a row's object may do.
+pub(in crate::undo) fn is_restriction(row: &Row, name: &str) -> bool {
+    let value = row.current.as_ref().and_then(|object| object.echo.at(&Path::of([name])));
+    value.is_some_and(|value| Platform::is_restriction(&row.type_name, name, &value.comparable()))
 }
 
 fn property_of(path: &Path) -> &str {

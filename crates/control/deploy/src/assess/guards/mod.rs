@@ -43,7 +43,6 @@ mod plugin_reviews;
 mod provider_versions;
 mod refresh;
 mod replaced_history;
-pub mod restore_losses;
 mod rotation_losses;
 pub(crate) mod rules;
 mod saved_roots;
@@ -51,6 +50,7 @@ mod sent_code;
 mod stack_users;
 mod step_permissions;
 mod unasked;
+pub mod undo_losses;
 mod unknown_outcomes;
 mod unread;
 mod unused_targets;
@@ -125,7 +125,7 @@ static GUARDS: &[Guard] = &[
     guard!(managed_elsewhere),
     guard!(rotation_losses),
     // It reads the warnings of `contents`.
-    guard!(restore_losses),
+    guard!(undo_losses),
     guard!(environments),
     // Dependents and drift explain why a plan is not the approved one, so they come before the hash.
     guard!(cascades),

@@ -14,7 +14,7 @@ pub(super) async fn check(
     match context.front_end.command() {
         PlannedCommand::Apply => check_restore(context, assessment),
         PlannedCommand::Rotate { .. } | PlannedCommand::Policy => check_steps(context, assessment),
-        PlannedCommand::Restore { .. } | PlannedCommand::Other => {}
+        PlannedCommand::Undo { .. } | PlannedCommand::Other => {}
     }
     Ok(())
 }

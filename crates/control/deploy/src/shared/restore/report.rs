@@ -67,6 +67,9 @@ pub struct RestoredResource {
     /// Whether the apply had an effect that no restore undoes, such as that of a migration.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lasting_effect: bool,
+    /// Whether it is `kept` only because it has gained data, or for the sake of an object that has. The restore is still complete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_data: bool,
 }
 
 impl RestoredResource {
@@ -76,9 +79,10 @@ impl RestoredResource {
         self.reason = Some(earlier.unwrap_or_default() + clause);
     }
 
-    /// Adds a finding, whose outcome replaces only that of a restored resource.
+    /// Adds a finding, whose outcome replaces only one that counts as complete.
     pub fn demote(&mut self, outcome: RestoreOutcome, clause: &str) {
-        if self.outcome == RestoreOutcome::Restored {
+        if self.outcome == RestoreOutcome::Restored || self.keeps_data {
+            self.keeps_data = false;
             self.outcome = outcome;
         }
         self.add_reason(clause);
@@ -219,7 +223,7 @@ pub async fn report_of(
         matches!(
             resource.outcome,
             RestoreOutcome::Restored | RestoreOutcome::Deleted | RestoreOutcome::Released
-        )
+        ) || resource.outcome == RestoreOutcome::Kept && resource.keeps_data
     });
     let status = if is_complete { RestoreStatus::Restored } else { RestoreStatus::Incomplete };
     Ok(Some(RestoreReport { status, operation_id, reason: None, resources, baseline }))

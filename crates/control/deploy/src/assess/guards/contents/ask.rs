@@ -18,8 +18,8 @@ use std::collections::BTreeSet;
 
 /// The actor that plugins see in the call.
 const ACTOR: &str = "agent:contents";
-/// The actor for a restore. A plugin then lists plain data too, such as rows, since nobody reads the warning about its loss.
-const RESTORE_ACTOR: &str = "agent:contents_restore";
+/// The actor for a restore or a rollback. A plugin then lists plain data too, such as rows, since no undo deletes that.
+const UNDO_ACTOR: &str = "agent:contents_restore";
 /// How many levels of a remaining object's properties a plugin gets. They only have to show where the object is, and a
 /// request has those of all new objects.
 const MAX_LEVELS: usize = 4;
@@ -57,7 +57,8 @@ impl Assessor {
         let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
         let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
-        let actor = ActorId::from(if is_restore { RESTORE_ACTOR } else { ACTOR });
+        let is_undo = is_restore || prepared.notes.rollback_to.is_some();
+        let actor = ActorId::from(if is_undo { UNDO_ACTOR } else { ACTOR });
         match self.engine.contents(&plan.project, &actor, &*plugin, &endpoint, objects).await {
             Ok(all) => {
                 for contents in all {

@@ -1,14 +1,10 @@
-//! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
+//! Selects the changes of a rollback from a stack's history: the resources that have changed since an operation.
 
 use crate::records::stacks::NamedStack;
-use formwork_core_model::{
-    ErrorCode, Object, OperationId, Ownership, ProjectId, Row, RowId, StackId, Stored,
-};
+use crate::undo::change::{Applied, Change, Changes, UndoAction};
+use formwork_core_model::{ErrorCode, Metadata, OperationId, ProjectId, Row, RowId, Stored};
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::shared::takeover::Takeover;
-use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
-use formwork_services::types::catalog::TypeCatalog;
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -16,26 +12,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 const BATCH: usize = 100;
 /// The obstacle for a row that has gained or lost existing objects.
 const EDITED: &str = "its objects were moved, imported or removed from the state since, and a rollback could delete them or create them again";
-
-/// A resource that a later operation has changed. It has at least one of its two rows.
-#[derive(Clone)]
-pub(crate) struct Undone {
-    /// Its row after the operation, if it had an object in the stack.
-    pub(crate) then: Option<Row>,
-    /// Its row now, if that is live and in the stack.
-    pub(crate) now: Option<Row>,
-    /// Its sent properties as each of those operations found them, newest first.
-    pub(crate) versions: Vec<(OperationId, Stored)>,
-    /// Why it cannot be rolled back, as the end of a sentence.
-    pub(crate) obstacle: Option<String>,
-}
-
-impl Undone {
-    /// The row that names it.
-    pub(super) fn row(&self) -> &Row {
-        self.now.as_ref().or(self.then.as_ref()).unwrap_or_else(|| unreachable!("it has one of the two"))
-    }
-}
 
 /// The changes of all later operations, with each row as the earliest of them found it.
 #[derive(Default)]
@@ -48,17 +24,17 @@ struct LaterChanges {
     edited: BTreeSet<RowId>,
 }
 
-/// The resources of a stack that differ between its rows `now` and after the operation `to`.
+/// The resources of a stack that differ between its rows `now` and after the operation `to`. Those that cannot be rolled back stay.
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND` if the operation is not of the stack; `VALIDATION_FAILED` if a later one has no history entries.
-pub(super) async fn undone(
+pub(super) async fn changes_since(
     reader: &dyn Reader,
     project: &ProjectId,
     stack: &NamedStack,
     now: &[Row],
     to: &OperationId,
-) -> Result<Vec<Undone>, ControlError> {
+) -> Result<Changes, ControlError> {
     let LaterChanges { rows, mut versions, adopted, forgotten, edited } =
         since(reader, project, stack, to).await?;
     let live: HashMap<&RowId, &Row> =
@@ -70,7 +46,7 @@ pub(super) async fn undone(
     // The row that has each type, label and target now.
     let holders: HashMap<_, &RowId> =
         live.values().map(|row| ((&row.type_name, &row.label, row.target()), &row.id)).collect();
-    let mut all = Vec::new();
+    let mut changes = Changes::new();
     for (id, earlier) in rows.iter().filter_map(|(id, row)| Some((id, row.as_ref()?))) {
         let was_here = earlier.stack == stack.id;
         let own = live.get(id).copied();
@@ -97,77 +73,34 @@ pub(super) async fn undone(
             }
             (true, _) => None,
         };
-        all.push(Undone {
-            then: was_here.then(|| earlier.clone()),
-            now: now.cloned(),
-            versions: versions.remove(id).unwrap_or_default(),
-            obstacle,
-        });
+        let applied = Applied { versions: versions.remove(id).unwrap_or_default(), ..Applied::default() };
+        let now = now.cloned().unwrap_or_else(|| deleted(earlier));
+        let mut change = Change::new(was_here.then(|| earlier.clone()), now, applied);
+        if let Some(obstacle) = obstacle {
+            change.intended = UndoAction::stay(&obstacle);
+        }
+        changes.insert(change.now.id.clone(), change);
     }
     // The remaining changed rows are new since the operation, so the rollback deletes them.
-    let paired: BTreeSet<RowId> =
-        all.iter().filter_map(|resource| Some(resource.now.as_ref()?.id.clone())).collect();
-    for row in
-        now.iter().filter(|row| row.is_live() && rows.contains_key(&row.id) && !paired.contains(&row.id))
-    {
-        let obstacle = if adopted.contains(&row.id) {
-            Some("it was adopted since, and a rollback would delete an object that may be older".to_owned())
+    for row in now.iter().filter(|row| row.is_live() && rows.contains_key(&row.id)) {
+        let mut change = Change::new(None, row.clone(), Applied::default());
+        if adopted.contains(&row.id) {
+            change.intended = UndoAction::stay(
+                "it was adopted since, and a rollback would delete an object that may be older",
+            );
         } else if edited.contains(&row.id) {
-            Some(EDITED.to_owned())
-        } else {
-            None
-        };
-        all.push(Undone { then: None, now: Some(row.clone()), versions: Vec::new(), obstacle });
-    }
-    Ok(all)
-}
-
-/// The resources whose creates have, or may have, taken over an object that no resource had then, each with the reason.
-pub(super) fn taken_over(all: &[Undone], catalog: &TypeCatalog) -> BTreeMap<RowId, &'static str> {
-    let earlier: Vec<&Object> =
-        all.iter().filter_map(|undone| undone.then.as_ref()?.current.as_ref()).collect();
-    let has_new_object = |row: &&Row| {
-        row.current.as_ref().is_some_and(|object| {
-            earlier.iter().all(|old| old.native_id != object.native_id || old.type_name != object.type_name)
-        })
-    };
-    // A resource that existed then is no new parent, since a rename may change the id of its object.
-    let is_new_or_taken =
-        |undone: &&Undone| undone.then.is_none() || Takeover::from_row(undone.row(), catalog).is_some();
-    let present = all
-        .iter()
-        .filter(|undone| undone.obstacle.is_none())
-        .filter(is_new_or_taken)
-        .filter_map(|undone| undone.now.as_ref());
-    let created: Vec<&Row> = present.filter(has_new_object).collect();
-    let mut takeovers = Takeover::among(&created, catalog);
-    takeovers.retain(|_, takeover| !earlier.iter().any(|object| takeover.is_recorded_as(object)));
-    takeovers.into_iter().map(|(row, takeover)| (row, takeover.reason())).collect()
-}
-
-/// Whether a stack is known to have had nothing but patches since the operation `to`, so that its source is still the same.
-pub(super) async fn has_only_patches_since(
-    reader: &dyn Reader,
-    stack: &StackId,
-    to: &OperationId,
-) -> Result<bool, ControlError> {
-    let total = reader.operations(stack, 1, 0).await?.total;
-    let mut latest = reader.operations(stack, BATCH, total.saturating_sub(BATCH)).await?.items;
-    let Some(at) = latest.iter().position(|operation| operation.id == *to) else { return Ok(false) };
-    let later = latest.split_off(at + 1);
-    for operation in &later {
-        let Some(plan) = reader.plan_outline(&operation.id).await? else { return Ok(false) };
-        let is_additive =
-            plan.stacks.iter().any(|own| own.id == *stack && own.ownership == Ownership::Additive);
-        let is_marked = plan
-            .steps
-            .iter()
-            .any(|step| step.action.has_effect() && PatchMark::from_metadata(&step.metadata).is_some());
-        if !is_additive || !is_marked {
-            return Ok(false);
+            change.intended = UndoAction::stay(EDITED);
         }
+        changes.entry(row.id.clone()).or_insert(change);
     }
-    Ok(!later.is_empty())
+    Ok(changes)
+}
+
+/// The row of a resource that the stack no longer has.
+fn deleted(earlier: &Row) -> Row {
+    let mut row = Row { current: None, deposed: Vec::new(), intent: None, ..earlier.clone() };
+    row.declare_metadata(Metadata::default());
+    row
 }
 
 /// Walks a stack's history back to the operation `to`, and collects the changes of the later ones.

@@ -1,22 +1,76 @@
-//! Adjusts the earlier declaration of one resource, so that it sends the values from just before the apply. A value that somebody
-//! has changed since stays.
+//! Adjusts the earlier declaration of one resource, so that it sends the values that its object had. A value that somebody has
+//! changed since a failed apply stays.
 
-use super::before::Before;
-use super::change::ChangedResource;
-use crate::undo::added::{added, is_blank, sendable};
-use crate::undo::drift::drifted_values;
-use crate::undo::{Adjustment, referred_in};
+use super::added::{added, is_blank, sendable};
+use super::adjustment::{Adjustment, Adjustments, referred_in, source_row};
+use super::change::{Change, Changes};
+use super::drift::drifted_values;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Catalog as _, Lifecycle, Object, Patch, Path, Plan, ResourceDesired, Step, Stored, TypeName,
-    TypeRules, same, with_value,
+    Action, Catalog as _, Lifecycle, Object, Observation, Patch, Path, ResourceDesired, Step, Stored,
+    TypeName, TypeRules, same, with_value,
 };
 use formwork_services::types::catalog::TypeCatalog;
 use std::sync::Arc;
 
+/// Gives a declaration the values of its `earlier` object, as far as they are known.
+pub(super) fn return_values(
+    resource: &mut ResourceDesired,
+    change: &Change,
+    earlier: &Object,
+    catalog: &TypeCatalog,
+) -> Adjustment {
+    let mut adjustment = match EarlierValues::new(change, catalog) {
+        Some(values) => values.declare(resource),
+        None => Adjustment::new(resource, earlier.clone()),
+    };
+    for (path, value) in &change.applied.defaults {
+        if let Ok(value) = value {
+            adjustment.set(resource, path, Some(value));
+        }
+    }
+    let Some(present) = &change.now.current else { return adjustment };
+    for path in change.kept.refused.keys() {
+        adjustment.set_as_declared(resource, path, present.sent.at(path).as_ref());
+    }
+    // A consent to lose data was given for a plan that a user saw, and not for its undo.
+    let is_updated = match &change.applied.write {
+        Some(step) => step.action == Action::Update,
+        None => change.may_be_written() && !same(&earlier.sent.comparable(), &present.sent.comparable()),
+    };
+    if let Some(name) = catalog.hints().loss_consent(&resource.type_name) {
+        let path = Path::of([name]);
+        let consent = present.sent.at(&path);
+        if is_updated && !change.is_forced && consent.is_some() && consent == earlier.sent.at(&path) {
+            adjustment.set(resource, &path, None);
+        }
+    }
+    adjustment
+}
+
+/// Makes a loaded input keep the values that were changed outside since a failed apply.
+pub(super) fn keep_later_changes(
+    changes: &mut Changes,
+    input: &mut FormaPlanInput,
+    adjustments: &mut Adjustments,
+    catalog: &TypeCatalog,
+) {
+    for resource in input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+        if let Some(row) = source_row(resource)
+            && let Some(Observation::Present { properties, .. }) = input.observed.get(&row)
+            && let (Some(change), Some(adjustment)) = (changes.get_mut(&row), adjustments.get_mut(&row))
+        {
+            let values = EarlierValues::new(change, catalog);
+            let kept = values.map(|values| values.keep_later_changes(resource, adjustment, properties));
+            change.kept.changed_since = kept.unwrap_or_default();
+        }
+    }
+}
+
 /// The facts from which the values of one resource follow.
-pub(super) struct EarlierValues<'a> {
-    change: &'a ChangedResource,
+struct EarlierValues<'a> {
+    change: &'a Change,
     catalog: &'a TypeCatalog,
     rules: Arc<dyn TypeRules>,
     /// The record of its object before the apply.
@@ -35,14 +89,9 @@ pub(super) fn reads_own_values(catalog: &TypeCatalog, type_name: &TypeName) -> b
 
 impl<'a> EarlierValues<'a> {
     /// `None` if the earlier declaration is all that is known of the resource's values.
-    pub(super) fn new(
-        change: &'a ChangedResource,
-        before: Option<&'a Before>,
-        apply: &'a Plan,
-        catalog: &'a TypeCatalog,
-    ) -> Option<Self> {
-        let before = before?;
-        let earlier = Object { echo: before.echo.clone(), ..change.then.as_ref()?.current.clone()? };
+    fn new(change: &'a Change, catalog: &'a TypeCatalog) -> Option<Self> {
+        let before = change.applied.before.as_ref()?;
+        let earlier = Object { echo: before.echo.clone(), ..change.earlier()?.clone() };
         let rules = catalog.get(&earlier.type_name)?;
         if change.is_target()
             || rules.abilities().data_source
@@ -50,13 +99,12 @@ impl<'a> EarlierValues<'a> {
         {
             return None;
         }
-        let update =
-            change.write.and_then(|step| apply.step(step)).filter(|step| step.action == Action::Update);
+        let update = change.applied.write.as_ref().filter(|step| step.action == Action::Update);
         Some(Self { change, catalog, rules, earlier, live: before.live.as_ref()?, update })
     }
 
     /// Gives the declaration the values that the apply has found.
-    pub(super) fn declare(&self, resource: &mut ResourceDesired) -> Adjustment {
+    fn declare(&self, resource: &mut ResourceDesired) -> Adjustment {
         let mut adjustment = Adjustment::new(resource, self.earlier.clone());
         // An ignored value counts too, since the apply may have stopped ignoring it.
         let sent = with_value(&self.earlier.sent, &Path::of([Lifecycle::PROPERTY]), None);
@@ -72,15 +120,10 @@ impl<'a> EarlierValues<'a> {
             }
         }
         if let Some(present) = &self.change.now.current {
-            for path in self.change.refused.keys() {
-                adjustment.set_as_declared(resource, path, present.sent.at(path).as_ref());
-            }
             for path in self.only_recorded(present) {
                 adjustment.set_as_drift(resource, &path, present.sent.at(&path).as_ref());
             }
-            if self.update.is_some() {
-                self.suspend_options(resource, &mut adjustment, present);
-            }
+            self.suspend_ignoring(resource, &mut adjustment, present);
         }
         adjustment
     }
@@ -122,7 +165,7 @@ impl<'a> EarlierValues<'a> {
     fn has_lost_default(&self, path: &Path) -> bool {
         let answered = self.change.now.current.as_ref().and_then(|object| object.echo.at(path));
         let is_changed = self.update.is_some()
-            && !self.change.has_failed
+            && !self.change.applied.has_failed
             && answered.is_some()
             && answered != self.live.at(path);
         !self.rules.abilities().plans && (is_changed || self.change.has_lost_object())
@@ -134,7 +177,7 @@ impl<'a> EarlierValues<'a> {
 
     /// The properties whose declarations the apply has recorded without a write, since the object had those values already.
     fn only_recorded(&self, present: &Object) -> Vec<Path> {
-        if self.change.write.is_some() {
+        if self.change.applied.write.is_some() {
             return Vec::new();
         }
         let [earlier, present] = [&self.earlier, present].map(|object| object.sent.masked());
@@ -142,15 +185,13 @@ impl<'a> EarlierValues<'a> {
         names.filter(|name| !same(&earlier[name], &present[name])).map(|name| Path::of([name])).collect()
     }
 
-    /// Leaves out the options that must not hold for the restore's own update: a consent to lose data, which was given for a plan
-    /// that a user saw, and the ignoring of a path that the apply has written.
-    fn suspend_options(&self, resource: &mut ResourceDesired, adjustment: &mut Adjustment, present: &Object) {
-        if let Some(name) = self.catalog.hints().loss_consent(&resource.type_name) {
-            let path = Path::of([name]);
-            if present.sent.at(&path).is_some() && present.sent.at(&path) == self.earlier.sent.at(&path) {
-                adjustment.set(resource, &path, None);
-            }
-        }
+    /// Stops ignoring the paths that the apply has written, since the undo has to write them too.
+    fn suspend_ignoring(
+        &self,
+        resource: &mut ResourceDesired,
+        adjustment: &mut Adjustment,
+        present: &Object,
+    ) {
         let Some(update) = self.update else { return };
         let path = Path::of([Lifecycle::PROPERTY]);
         let [earlier, later] =
@@ -167,23 +208,25 @@ impl<'a> EarlierValues<'a> {
     }
 
     /// Keeps the values that were changed outside since the apply, which a read shows in `now`. Returns their paths.
-    pub(super) fn keep_later_changes(
+    fn keep_later_changes(
         &self,
         resource: &mut ResourceDesired,
         adjustment: &mut Adjustment,
         now: &Stored,
     ) -> Vec<Path> {
         let change = self.change;
-        if change.has_lost_object() || change.is_overwritten {
+        if change.has_lost_object() || change.applied.is_overwritten {
             return Vec::new();
         }
         let found = Object { echo: self.live.clone(), ..self.earlier.clone() };
-        let written = change.now.current.as_ref().filter(|_| self.update.is_some() && !change.has_failed);
+        let written =
+            change.now.current.as_ref().filter(|_| self.update.is_some() && !change.applied.has_failed);
         let mut kept = Vec::new();
         for (path, value) in drifted_values(&*self.rules, written.unwrap_or(&found), now) {
             // A value from a reference may have changed with its source, as in a rename.
             let is_reference = !referred_in(&resource.properties.at(&path).unwrap_or_default()).is_empty();
-            let may_be_own = change.has_failed && (adjustment.overlaps(&path) || self.is_attempted(&path));
+            let may_be_own =
+                change.applied.has_failed && (adjustment.overlaps(&path) || self.is_attempted(&path));
             if !is_reference && !may_be_own && adjustment.set_as_drift(resource, &path, value.as_ref()) {
                 kept.push(path);
             }

@@ -1,0 +1,56 @@
+//! Stops an apply that would bring back what a rollback has taken back.
+
+use crate::records::from_rows::by_id;
+use crate::records::stacks::StackDoc;
+use formwork_core_model::{Diagnostic, ErrorCode};
+use formwork_deploy::assess::GuardContext;
+use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
+use formwork_deploy::shared::request::Intent;
+use formwork_deploy::shared::secrets::kept_secrecy::sent;
+use formwork_deploy::shared::steps::key_of;
+use formwork_rules::shell_word;
+use formwork_services::error::ControlError;
+use formwork_services::services::Services;
+use formwork_store_core::Record as _;
+use std::collections::BTreeSet;
+
+/// Refuses each step that repeats a change which was rolled back, unless `--force` allows it.
+pub(super) async fn check(
+    services: &Services,
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, options, intent, .. } = *context;
+    let Some(consent) = prepared.overwrite_consent.as_ref().filter(|_| !options.force) else { return Ok(()) };
+    let writes = || plan.steps.iter().filter(|step| step.action.has_effect());
+    let rows = by_id(&prepared.rows);
+    let mut errors = Vec::new();
+    for stack in writes().map(|step| &step.stack).collect::<BTreeSet<_>>() {
+        let Some(record) = StackDoc::load(&*services.reader, stack.as_str()).await? else { continue };
+        for step in writes().filter(|step| step.stack == *stack) {
+            let present = step.row.existing().and_then(|id| sent(rows.get(id)?));
+            let mut all = record.doc.rolled_back.iter();
+            let Some(change) = all.find_map(|change| change.repeated_by(step, present, &services.key)) else {
+                continue;
+            };
+            if !consent.forced.contains(&key_of(step)) {
+                let name = shell_word(step.label.as_str());
+                let hint = format!(
+                    "revert or fix it in the source. `--exclude {name}` keeps the rollback, `--force={name}` makes the change again"
+                );
+                errors.push(
+                    Diagnostic::step_error(step, ErrorCode::DriftedDiagnostic, format!("The plan {change}"))
+                        .hint(hint),
+                );
+            }
+        }
+    }
+    if !errors.is_empty() {
+        let error =
+            ControlError::new(ErrorCode::Drifted, "The apply would undo a rollback. Nothing was changed.");
+        // A preview lists the refusal, so that nobody is asked to confirm a plan that cannot run.
+        let kind = if intent == Intent::Preview { RefusalKind::Rejected } else { RefusalKind::NeedsFlag };
+        assessment.refuse(kind, error.with_diagnostics(errors));
+    }
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! Sets properties back to their earlier values.
+//!
+//! An earlier declaration does not give those values by itself. It omits the properties that were added later (`added.rs`), its
+//! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
+//! it is adjusted to send the values themselves, while the state records it as it was.
+
+use formwork_core_model::{
+    Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,
+    Stored, StoredLeaf, Subject, with_value,
+};
+use formwork_deploy::authorise::each_ref;
+use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use std::collections::BTreeMap;
+
+/// The adjustments of a plan's declarations, by the rows that they were rebuilt from.
+pub(super) type Adjustments = BTreeMap<RowId, Adjustment>;
+
+/// The values that one earlier declaration sends in place of its own.
+pub(super) struct Adjustment {
+    /// The record of the object that the declaration was rebuilt from.
+    pub(super) earlier: Object,
+    /// The declaration's own `dependsOn`.
+    depends_on: Vec<RefTarget>,
+    recorded: RecordedValues,
+}
+
+impl Adjustment {
+    pub(super) fn new(resource: &ResourceDesired, earlier: Object) -> Self {
+        Self {
+            earlier,
+            depends_on: resource.metadata.lifecycle().depends_on.clone(),
+            recorded: RecordedValues::default(),
+        }
+    }
+
+    /// Makes a declaration send a value at a path, or omit it. Returns false, and changes nothing, if the value has a secret
+    /// that the declaration lacks.
+    pub(super) fn set(
+        &mut self,
+        resource: &mut ResourceDesired,
+        path: &Path,
+        value: Option<&Stored>,
+    ) -> bool {
+        let mut declare =
+            |inner: &Path, leaf: &StoredLeaf| match (leaf, resource.properties.at(&path.join(inner))) {
+                (StoredLeaf::Resolved { sent, .. }, _) => Ok(Some(Expr::Plain(sent.clone()))),
+                (_, Some(secret @ Expr::Leaf(_))) => Ok(Some(secret)),
+                _ => Err(()),
+            };
+        let Ok(value) = value.map_or(Ok(None), |value| value.try_map(&mut declare)) else { return false };
+        // The resource still depends on those that it no longer takes a value from.
+        let mut lifecycle = resource.metadata.lifecycle().clone();
+        lifecycle.depends_on.extend(referred_in(&resource.properties.at(path).unwrap_or_default()));
+        resource.metadata = resource.metadata.with_lifecycle(lifecycle);
+        resource.properties = with_value(&resource.properties, path, value);
+        self.recorded.sent.push((path.clone(), self.earlier.sent.at(path)));
+        true
+    }
+
+    /// Like [`set`](Self::set), for a value that is drift afterwards.
+    pub(super) fn set_as_drift(
+        &mut self,
+        resource: &mut ResourceDesired,
+        path: &Path,
+        value: Option<&Stored>,
+    ) -> bool {
+        let is_set = self.set(resource, path, value);
+        if is_set {
+            let property: Path = path.segments().iter().take(1).cloned().collect();
+            let answered = self.earlier.echo.at(&property);
+            self.recorded.echo.push((property, answered));
+        }
+        is_set
+    }
+
+    /// Like [`set`](Self::set), for a value that the state is to record as it is sent.
+    pub(super) fn set_as_declared(
+        &mut self,
+        resource: &mut ResourceDesired,
+        path: &Path,
+        value: Option<&Stored>,
+    ) {
+        if self.set(resource, path, value) {
+            self.recorded.sent.retain(|(own, _)| !path.contains(own));
+            self.recorded.echo.retain(|(own, _)| !path.contains(own));
+        }
+    }
+
+    /// Whether a value was set at, in or around a path.
+    pub(super) fn overlaps(&self, path: &Path) -> bool {
+        self.recorded.sent.iter().any(|(own, _)| own.contains(path) || path.contains(own))
+    }
+}
+
+/// Makes the steps of a plan record their declarations without the adjustments.
+pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments: &Adjustments) {
+    let mut adjusted = BTreeMap::new();
+    for stack in &desired.stacks {
+        for resource in &stack.resources {
+            let adjustment = source_row(resource).and_then(|row| adjustments.get(&row));
+            if let Some(adjustment) = adjustment.filter(|adjustment| !adjustment.recorded.sent.is_empty()) {
+                adjusted.insert(key_in(&stack.id, resource), adjustment);
+            }
+        }
+    }
+    for step in plan.steps.iter_mut().filter(|step| !step.deletes_object()) {
+        let Some(adjustment) = adjusted.get(&key_of(step)) else { continue };
+        let ignored = step.metadata.lifecycle().ignore_changes.clone();
+        step.metadata = step.metadata.with_lifecycle(Lifecycle::new(adjustment.depends_on.clone(), ignored));
+        if step.has_inputs() {
+            step.recorded = Some(Box::new(adjustment.recorded.clone()));
+        }
+    }
+}
+
+/// The row that a declaration was rebuilt from.
+pub(super) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
+    match Subject::at(&resource.path)? {
+        Subject::Row(row) => Some(row),
+        Subject::New(..) => None,
+    }
+}
+
+/// The resources that a value refers to.
+pub(super) fn referred_in(value: &Expr) -> Vec<RefTarget> {
+    let mut referred = Vec::new();
+    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| referred.push(reference.to.clone())));
+    referred
+}
+
+pub(super) fn key_in(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
+    (stack.clone(), resource.type_name.clone(), resource.label.clone())
+}

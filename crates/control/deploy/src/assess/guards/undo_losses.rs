@@ -1,0 +1,93 @@
+//! Refuses an undo's deletes of objects that have gained data, unless `--force=LABEL` names them, and the resources whose drift a
+//! restore would overwrite.
+//!
+//! The undo leaves out the resources that the error names, and plans again.
+
+use crate::assess::assessment::Assessment;
+use crate::assess::{GuardContext, PlannedCommand};
+use crate::shared::request::Intent;
+use crate::shared::steps::key_of;
+use formwork_core_model::group::{GroupChanges, RESOURCES, destroyed_objects};
+use formwork_core_model::{
+    DeletionPolicy, Diagnostic, ErrorCode, Path, Plan, Row, RowId, Step, Stored, Subject,
+};
+use formwork_services::error::ControlError;
+use std::collections::BTreeMap;
+
+/// The attributes with which a provider deletes an object together with its contents.
+const FORCING: [&str; 2] = ["force_destroy", "force_delete"];
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let PlannedCommand::Undo { keeps_drift } = context.front_end.command() else { return Ok(()) };
+    let GuardContext { plan, prepared, .. } = *context;
+    let mut contents = BTreeMap::new();
+    for warning in assessment.warnings(Intent::Run) {
+        if warning.precise_code == Some(ErrorCode::UnmanagedContents)
+            && let Some(Subject::Row(row)) = warning.subject.as_deref()
+        {
+            contents.insert(row.clone(), warning.message.clone());
+        }
+    }
+    let overwrites = if keeps_drift.is_empty() { Vec::new() } else { context.overwrites().await? };
+    let rows: BTreeMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+    let mut with_data = Vec::new();
+    let mut drifted = Vec::new();
+    for step in plan.steps.iter().filter(|step| step.action.has_effect()) {
+        let Some(row) = step.row.existing().and_then(|id| rows.get(id)) else { continue };
+        let key = key_of(step);
+        if keeps_drift.contains(&row.id) && overwrites.iter().any(|overwrite| overwrite.resource == key) {
+            drifted.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
+        }
+        if !prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key)) {
+            let reason = contents.get(&row.id).filter(|_| step.deletes_object()).cloned();
+            let reason = reason.or_else(|| forced_delete(plan, step, row));
+            with_data.extend(reason.map(|reason| (row.id.clone(), reason)));
+        }
+    }
+    refuse(ErrorCode::InvalidValue, drifted)?;
+    with_data.dedup_by(|left, right| left.0 == right.0);
+    refuse(ErrorCode::UnmanagedContents, with_data)
+}
+
+/// The reason against a step that would delete an object together with its contents, which no read shows.
+fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
+    let forcing = |attributes: Stored| {
+        FORCING
+            .into_iter()
+            .find(|flag| attributes.at(&Path::of([*flag])).is_some_and(|value| value.masked() == true))
+    };
+    let answered = &row.current.as_ref()?.echo;
+    let Some(group) = GroupChanges::from_step(plan, step) else {
+        // In a restore, the plugin switches these attributes off, and so can delete an empty object.
+        let is_deleted = step.deletes_object() && step.deletion_policy == DeletionPolicy::Delete;
+        let flag = (is_deleted && plan.restore.is_none()).then(|| forcing(answered.clone()))??;
+        return Some(format!("it has `{flag}`, and may have gained data"));
+    };
+    for properties in step.before.iter().chain([answered]) {
+        let mut deleted: Vec<&str> = group.deleted().collect();
+        if step.deletes_object() {
+            let all = destroyed_objects(properties).into_iter();
+            deleted.extend(all.filter(|(_, action)| action.deletes()).map(|(address, _)| address));
+        }
+        for address in deleted {
+            if let Some(flag) = properties.at(&Path::of([RESOURCES, address])).and_then(forcing) {
+                return Some(format!("`{address}` has `{flag}`, and may have gained data"));
+            }
+        }
+    }
+    None
+}
+
+/// The error by which an undo refuses to change some rows, each for a reason. `Ok` if there are none.
+pub fn refuse(code: ErrorCode, reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let errors =
+        reasons.into_iter().map(|(row, reason)| Diagnostic::error(code, Subject::rebuilt_path(&row), reason));
+    Err(ControlError::validation("Some changes cannot be undone. Nothing was changed.")
+        .with_diagnostics(errors))
+}
