@@ -82,7 +82,9 @@ fn graph<'a>(sources: &'a [Source], parent: &[&'a str]) -> Graph<'a> {
 fn between_verbs(sources: &[Source]) -> Vec<String> {
     let mut found = Vec::new();
     for (verb, used) in graph(sources, &[]).iter().filter(|(module, _)| VERBS.contains(module)) {
-        for other in used.iter().filter(|module| VERBS.contains(module)) {
+        // A formation's return to a revision is an undo.
+        let is_allowed = |other: &str| (*verb, other) == ("template", "undo");
+        for other in used.iter().filter(|module| VERBS.contains(module) && !is_allowed(module)) {
             found.push(format!(
                 "the verb `{verb}` uses the verb `{other}`: move the shared part to a lower module"
             ));

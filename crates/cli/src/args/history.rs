@@ -90,7 +90,7 @@ pub(crate) struct Rollback {
     #[arg(long, value_name = "LABEL")]
     pub(crate) exclude: Vec<String>,
     /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all. With a label, also
-    /// delete its object if that may have existed before its create
+    /// delete its object if that has gained data, or may have existed before its create
     #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
     pub(crate) force: Option<Vec<String>>,
     /// What to do with drifted resources that the rollback does not change [default: `onDrift` in formwork.json, or stop]

@@ -1,6 +1,7 @@
 //! The commands that change or show stacks, in three levels. Each uses only lower ones.
 //!
-//! 1. The verbs: `apply/`, `destroy/`, `undo/`, `rotate/`, `state/`, `export/` and `template/`. None imports another.
+//! 1. The verbs: `apply/`, `destroy/`, `undo/`, `rotate/`, `state/`, `export/` and `template/`. None imports another, except
+//!    that `template/` returns to a revision through `undo/`.
 //! 2. `planning/` turns a desired state into a plan that the guards can assess. It knows no verb.
 //! 3. `records/` reads and writes the records of stacks and formations. It never plans.
 //!

@@ -310,6 +310,21 @@ fn a_rollback_finds_its_stack_and_keeps_drift_as_the_project_says() {
 }
 
 #[test]
+fn an_apply_that_would_undo_a_rollback_stops_and_shows_the_way_on() {
+    let home = project();
+    declare(&home, "", &file("a", "one"));
+    let first = apply(&home, "");
+    declare(&home, "", &file("a", "two"));
+    apply(&home, "");
+    run(&home, &format!("rollback --to {first} --yes")).ok();
+
+    let stderr = run(&home, "apply --yes").exits(3).stderr;
+    crate::common::scrubbed().bind(|| insta::assert_snapshot!("apply_after_rollback", stderr));
+    apply(&home, "--force=a");
+    assert_eq!(content(&home, "a").as_deref(), Some("two"));
+}
+
+#[test]
 fn a_rollback_that_lacks_a_text_fails_and_prints_the_way_back() {
     if !has_programs(&["git"]) {
         return;

@@ -2,13 +2,16 @@
 
 use super::Formations;
 use super::earlier_parameters::{add_revision_parameters, replaced_by_defaults};
+use super::history::{kept, open_revision, template_of_revision};
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
 use crate::records::formations::{FormationRecord, FormationStatus, open_template};
+use crate::undo::revision::{Completed, Revisions};
 use formwork_deploy::shared::history::TemplateOrigin;
 use formwork_formation::Supplied;
 use formwork_services::error::ControlError;
 use formwork_services::request::input::{Parameters, TemplateInput, supplied};
+use std::collections::BTreeMap;
 
 /// The members of a request that say what to deploy.
 pub(super) struct TemplateRequest<'a> {
@@ -103,5 +106,36 @@ impl Formations {
             TemplateOrigin { .. } => TemplateSource::Request,
         };
         Ok((self.templates.prepare(&TemplateInput::Json(template)).await?, source))
+    }
+
+    /// The checked template for a return to a revision.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`; `VALIDATION_FAILED` with each property that cannot get its former value.
+    async fn prepare_return(
+        &self,
+        record: &FormationRecord,
+        number: u64,
+    ) -> Result<CheckedTemplate, ControlError> {
+        let verbatim = template_of_revision(&self.services, record, number).await?;
+        let checked = self.templates.prepare(&TemplateInput::Json(verbatim.clone())).await?;
+        let mut all = BTreeMap::new();
+        for other in kept(&record.doc) {
+            all.insert(other, open_revision(&self.services, record, other).await?);
+        }
+        let rows = self.services.reader.rows(&record.id).await?;
+        let Completed { template, mut stuck, unfitting } =
+            Revisions::new(record, all, &rows).complete(number, &verbatim, &self.services.catalog);
+        if stuck.is_empty() && template == verbatim {
+            return Ok(checked);
+        }
+        if stuck.is_empty() {
+            match self.templates.prepare(&TemplateInput::Json(template)).await {
+                Ok(checked) => return Ok(CheckedTemplate { verbatim: Some(verbatim), ..checked }),
+                Err(error) => stuck.extend(unfitting.into_iter().chain(error.diagnostics)),
+            }
+        }
+        let message = format!("Cannot return to revision {number}. Nothing was changed.");
+        Err(ControlError::validation(message).with_diagnostics(stuck))
     }
 }

@@ -3,11 +3,11 @@
 //! other.
 
 use super::FormationViews;
-use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
 use super::view::load_formation;
 use crate::records::formations::notes::NO_ECHO;
 use crate::records::formations::{FormationDoc, FormationRecord, open_template};
+use crate::undo::revision::Lineage;
 use formwork_access::authorise;
 use formwork_core_model::{ActorId, ErrorCode, Json, OperationId, ProjectId, Sealed, StackId, Timestamp};
 use formwork_deploy::shared::secrets::later_secrets::{Moment, secrets_since};

@@ -2,21 +2,13 @@
 //! secrets that have no value to keep.
 
 use super::dropped_properties::EarlierDeclarations;
-use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Row,
-    Segment, TypeRules,
+    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Segment,
 };
-use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of};
+use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of, rules_if_keeping};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// The rules of a row's type, if it is the platform's or a custom one. Those keep the properties that a template omits.
-pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<dyn TypeRules>> {
-    let type_name = &row.current.as_ref()?.type_name;
-    catalog.get(type_name).filter(|rules| rules.target_namespace().is_none() && !is_target(type_name))
-}
 
 /// The warnings of properties that keep their values.
 #[derive(Default)]

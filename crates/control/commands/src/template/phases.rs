@@ -156,7 +156,7 @@ impl Formations {
         self.check_portable(&checked.template, &input.desired, &output.plan, &input.rows)?;
         if plan_input.template_source.revision().is_some() {
             let services = &self.services;
-            super::older_objects::check_none_deleted(
+            crate::undo::older_objects::check_none_deleted(
                 &*services.reader,
                 &services.catalog,
                 &output.plan,

@@ -1,6 +1,7 @@
 //! Finds the properties that a later declaration has added. Omitting one does not bring back the value that it had.
 
-use formwork_core_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, mask};
+use formwork_core_model::{FieldHint, Json, NestedHints, Path, Row, Schema, Segment, Stored, mask};
+use formwork_platform::Platform;
 
 /// A property or a nested key that only the later declaration has.
 pub(super) struct Added {
@@ -87,4 +88,10 @@ pub(super) fn is_blank(value: &Json) -> bool {
         Json::Object(members) => members.is_empty(),
         _ => value == "" || value == 0,
     }
+}
+
+/// Whether a property limits what a row's object may do. No undo clears it.
+pub(super) fn is_restriction(row: &Row, name: &str) -> bool {
+    let value = row.current.as_ref().and_then(|object| object.echo.at(&Path::of([name])));
+    value.is_some_and(|value| Platform::is_restriction(&row.type_name, name, &value.comparable()))
 }

@@ -5,6 +5,9 @@
 //! (`secrets.rs`), and plans that. A resource stays as it is if an earlier file is not at hand (`files.rs`), if its object has
 //! gained data or may be older than its create (`older_objects.rs`), or if another that stays needs it (`needs.rs`). The rest is
 //! then planned again. An [`UndoScope`] has the part in which the commands differ.
+//!
+//! A formation returns to a revision by deploying its template again. `revision.rs` completes that template, and
+//! `older_objects.rs` checks its plan.
 
 mod added;
 mod adjustment;
@@ -15,9 +18,10 @@ mod declare;
 mod drift;
 mod files;
 mod needs;
-mod older_objects;
+pub(crate) mod older_objects;
 mod references;
 pub mod restore;
+pub(crate) mod revision;
 pub mod rollback;
 mod secrets;
 mod values;

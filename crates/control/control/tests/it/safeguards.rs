@@ -292,7 +292,7 @@ async fn the_apply_after_a_rollback_finds_a_resource_that_was_relabelled_and_the
     world.applied(shop("b=y")).await;
     world.rolled_back(back_to(&first)).await.unwrap();
     assert_eq!(world.listed("stack:shop").await, ["a=object-1"]);
-    world.applied(shop("b=y")).await;
+    world.applied(with(shop("b=y"), "/Selection", json!({ "Force": ["b"] }))).await;
     assert_eq!(world.listed("stack:shop").await, ["b=object-1"]);
     assert_eq!(world.tables("name"), json!(["y"]));
 }
@@ -344,16 +344,16 @@ async fn a_rollback_excludes_or_forces_single_resources_whether_or_not_they_have
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rollback_names_the_resource_that_an_excluded_one_would_lose() {
+async fn a_rollback_keeps_the_resource_that_an_excluded_one_needs() {
     let world = world().await;
     let first = world.applied(shop("app=app")).await;
     let reference =
         json!({ "$res": true, "$label": "db", "$type": TABLE, "$stack": "shop", "$property": "name" });
     world.applied(setting(shop("app=app db=db"), "comment", reference)).await;
     let request = RollBack { exclude: vec!["app".to_owned()], ..back_to(&first) };
-    let refused = world.rolled_back(request).await.unwrap_err().diagnostics.remove(0);
-    assert_eq!(refused.message, "`app` would refer to `shop/db`, which does not exist after this rollback");
-    assert_eq!(refused.hint.as_deref(), Some("keep that too, with `--exclude db`, or roll both back"));
+    let planned = world.control.formae.roll_back(&world.admin, &request).await.unwrap().planned;
+    assert_eq!(planned.warnings[0].message, "`db` is not rolled back: `app` may still need it");
+    assert!(planned.plan.is_no_op());
 }
 
 #[tokio::test(start_paused = true)]

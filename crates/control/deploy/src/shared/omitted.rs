@@ -1,6 +1,17 @@
 //! Facts about a property that a declaration omits, for the types whose objects then keep its value.
 
-use formwork_core_model::{Json, Lifecycle, Object, Path, PathPattern, PropertySchema, Selector, same};
+use formwork_core_model::target::is_target;
+use formwork_core_model::{
+    Catalog as _, Json, Lifecycle, Object, Path, PathPattern, PropertySchema, Row, Selector, TypeRules, same,
+};
+use formwork_services::types::catalog::TypeCatalog;
+use std::sync::Arc;
+
+/// The rules of a row's type, if it is the platform's or a custom one. Those keep the properties that a template omits.
+pub fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<dyn TypeRules>> {
+    let type_name = &row.current.as_ref()?.type_name;
+    catalog.get(type_name).filter(|rules| rules.target_namespace().is_none() && !is_target(type_name))
+}
 
 /// The value whose declaration makes a property read as if it had never been set, if there is one.
 pub fn cleared_value(property: &PropertySchema) -> Option<Json> {

@@ -1,6 +1,6 @@
 //! Finds the provider's defaults that later operations have overridden. Inside a group, a rollback cannot send them one by one.
 
-use crate::undo::added::{added, is_blank, sendable};
+use crate::undo::added::{added, is_blank, is_restriction, sendable};
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
@@ -8,7 +8,6 @@ use formwork_core_model::{
 };
 use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
-use formwork_platform::Platform;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
@@ -165,12 +164,6 @@ fn earlier_value(
         return Err("it was set outside Formwork, and its value after that operation is not known");
     }
     Ok(found)
-}
-
-/// Whether a property limits what a row's object may do.
-pub(in crate::undo) fn is_restriction(row: &Row, name: &str) -> bool {
-    let value = row.current.as_ref().and_then(|object| object.echo.at(&Path::of([name])));
-    value.is_some_and(|value| Platform::is_restriction(&row.type_name, name, &value.comparable()))
 }
 
 fn property_of(path: &Path) -> &str {

@@ -2,14 +2,13 @@
 
 use crate::records::stacks::NamedStack;
 use crate::undo::change::{Applied, Change, Changes, UndoAction};
+use crate::undo::older_objects::BATCH;
 use formwork_core_model::{ErrorCode, Metadata, OperationId, ProjectId, Row, RowId, Stored};
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_services::error::ControlError;
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// The number of entries that one query reads.
-const BATCH: usize = 100;
 /// The obstacle for a row that has gained or lost existing objects.
 const EDITED: &str = "its objects were moved, imported or removed from the state since, and a rollback could delete them or create them again";
 

@@ -141,13 +141,13 @@ fn follow_request(
     let mut refusals = Vec::new();
     for change in changes.values().filter(|change| !excluded.contains(&change.now.id)) {
         if let UndoAction::Stay(reason) = &change.intended {
-            let name = warnings::name_in_flag(changes, change, request);
-            let hint =
-                format!("apply the source of that operation, or leave it as it is with `--exclude {name}`");
-            refusals.push((&change.now, reason.text.clone(), hint));
+            refusals.push((&change.now, reason.text.clone()));
         }
     }
-    cannot_roll_back(refusals)?;
+    cannot_roll_back(refusals, |row| {
+        let name = warnings::name_in_flag(changes, row, request);
+        format!("apply the source of that operation, or leave it as it is with `--exclude {name}`")
+    })?;
     keep_older_objects(changes, &created, catalog);
     for change in changes.values_mut().filter(|change| excluded.contains(&change.now.id)) {
         change.intended = UndoAction::Stay(Reason::new(StayCause::Excluded, "it is excluded"));

@@ -75,7 +75,7 @@ pub(super) fn of_staying(
         let label = &change.now.label;
         let text = &reason.text;
         let left = warning(ErrorCode::CannotRollBack, label, format!("`{label}` is not rolled back: {text}"));
-        let name = || name_in_flag(changes, change, request);
+        let name = || name_in_flag(changes, &change.now, request);
         warnings.push(match &reason.cause {
             StayCause::Input(path) if path.is_root() => left.hint(way_back),
             StayCause::Input(path) => {
@@ -136,8 +136,8 @@ pub(super) fn source_differs(changes: &Changes, plan: &Plan, request: &RollBack)
 }
 
 /// The name of a resource on a command line: its label or, if another has that too, its full address.
-pub(super) fn name_in_flag(changes: &Changes, change: &Change, request: &RollBack) -> String {
-    let address = address_of(&change.now, request);
-    let is_unique = changes.values().filter(|other| other.now.label == change.now.label).count() == 1;
+pub(super) fn name_in_flag(changes: &Changes, row: &Row, request: &RollBack) -> String {
+    let address = address_of(row, request);
+    let is_unique = changes.values().filter(|other| other.now.label == row.label).count() == 1;
     shell_word(&if is_unique { address.label.to_owned() } else { address.full() })
 }

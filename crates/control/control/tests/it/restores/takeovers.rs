@@ -91,23 +91,28 @@ async fn fail_after_create(bench: &Bench, output: &str, value: Json) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn an_overwritten_object_is_kept_until_its_label_confirms_the_delete() {
-    for (output, value) in [(EXISTED, json!(true)), (REPLACED, json!("unknown"))] {
-        let bench = Bench::with(things("web=1")).await;
-        assert_eq!(fail_after_create(&bench, output, value).await, "old=Kept");
+    let bench = Bench::with(things("web=1")).await;
+    assert_eq!(fail_after_create(&bench, EXISTED, json!(true)).await, "old=Kept");
 
-        let formae = &bench.world.control.formae;
-        let mut request = bench.world.request(things("web=1"));
-        request.options.force = true;
-        let error = formae.apply(&bench.world.admin, request).await.unwrap_err();
-        assert_eq!(
-            error.diagnostics[0].hint.as_deref(),
-            Some("run `formwork state rm old` to forget the object, or pass `--force=old` to delete it")
-        );
-        let mut confirmed = things("web=1");
-        confirmed["Selection"] = json!({ "Force": ["old"] });
-        bench.succeed(confirmed).await;
-        assert_eq!(bench.objects(), "web=1");
-    }
+    let mut request = bench.world.request(things("web=1"));
+    request.options.force = true;
+    let error = bench.world.control.formae.apply(&bench.world.admin, request).await.unwrap_err();
+    assert_eq!(
+        error.diagnostics[0].hint.as_deref(),
+        Some("run `formwork state rm old` to forget the object, or pass `--force=old` to delete it")
+    );
+    let mut confirmed = things("web=1");
+    confirmed["Selection"] = json!({ "Force": ["old"] });
+    bench.succeed(confirmed).await;
+    assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kept_object_that_only_may_have_existed_is_deleted_by_the_next_apply() {
+    let bench = Bench::with(things("web=1")).await;
+    assert_eq!(fail_after_create(&bench, REPLACED, json!("unknown")).await, "old=Kept");
+    bench.succeed(things("web=1")).await;
+    assert_eq!(bench.objects(), "web=1");
 }
 
 #[tokio::test(start_paused = true)]

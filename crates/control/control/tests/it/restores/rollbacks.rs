@@ -1,0 +1,137 @@
+//! No undo deletes an object that has gained data, and no apply undoes a rollback unasked.
+
+use super::{Bench, things, with_bad};
+use crate::effects::with;
+use crate::generators::rollback_to;
+use formwork_control::{RestoreStatus, RollBack};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, OperationId};
+use formwork_plugin::Operation;
+use serde_json::json;
+
+impl Bench {
+    /// Rolls the stack `app` back with `--force` for some labels, and returns the warnings.
+    async fn roll_back_forcing(&self, to: &OperationId, labels: &[&str]) -> Vec<Diagnostic> {
+        let force = labels.iter().map(ToString::to_string).collect();
+        let request = RollBack { stack: "app".to_owned(), force, ..rollback_to(to.clone()) };
+        let applied = self.world.control.formae.roll_back(&self.world.admin, &request).await.unwrap();
+        if let Some(operation) = &applied.operation {
+            self.world.succeeds(operation).await;
+        }
+        applied.planned.warnings
+    }
+
+    /// Applies `good` and `bad`, and rolls back to `good`.
+    async fn after_rollback(good: &str, bad: &str) -> Self {
+        let bench = Self::new().await;
+        let operation = bench.succeed(things(good)).await;
+        bench.succeed(things(bad)).await;
+        bench.roll_back_forcing(&operation, &[]).await;
+        bench
+    }
+
+    /// The messages with which an apply stops.
+    async fn stops(&self, forma: Json) -> Vec<String> {
+        let error = self.world.apply(forma).await.unwrap_err();
+        assert_eq!(error.code, ErrorCode::Drifted);
+        error.diagnostics.iter().map(|diagnostic| diagnostic.message.clone()).collect()
+    }
+}
+
+fn is_incomplete(warnings: &[Diagnostic]) -> bool {
+    warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::CannotRollBack))
+}
+
+/// A release in which `box`, which has contents, names the new `shelf`.
+fn with_box() -> Json {
+    with(things("web=2 box=1 shelf=1 plain=1"), "/Resources/1/Properties/uses", "shelf".into())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_keeps_a_new_object_with_data_and_is_complete() {
+    let bench = Bench::new().await;
+    let good = bench.succeed(things("web=1")).await;
+    bench.succeed(with_box()).await;
+
+    let warnings = bench.roll_back_forcing(&good, &[]).await;
+    assert_eq!(bench.objects(), "box=1 shelf=1 web=1");
+    assert!(warnings[0].message.starts_with("`box` is kept") && !is_incomplete(&warnings), "{warnings:?}");
+
+    bench.succeed(things("web=1")).await;
+    assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_deletes_an_object_with_data_that_is_forced_by_its_label() {
+    let bench = Bench::new().await;
+    let good = bench.succeed(things("web=1")).await;
+    bench.succeed(with_box()).await;
+    bench.roll_back_forcing(&good, &["box"]).await;
+    assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_does_not_replace_an_object_with_data() {
+    let bench = Bench::new().await;
+    let good = bench.succeed(things("disk=1 web=1")).await;
+    bench.succeed(with(things("disk=1 web=2"), "/Resources/0/Properties/name", "box".into())).await;
+    assert!(is_incomplete(&bench.roll_back_forcing(&good, &[]).await));
+    assert_eq!(bench.objects(), "box=1 web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_that_keeps_a_new_object_with_data_is_complete() {
+    let bench = Bench::with(things("web=1")).await;
+    bench.refuse(Operation::Create, "bad");
+    let apply = bench.start(with_bad(with_box())).await;
+    assert_eq!(bench.outcomes(&apply).await, "box=Kept plain=Deleted shelf=Kept web=Restored");
+    assert_eq!(bench.report(&apply).await.status, RestoreStatus::Restored);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_that_would_undo_a_rollback_stops_until_it_is_forced() {
+    let bench = Bench::after_rollback("web=1 old=1", "web=2 new=1").await;
+    let mut messages = bench.stops(things("web=2 new=1 other=1")).await;
+    messages.sort();
+    assert_eq!(
+        messages,
+        [
+            "The plan creates `new` as it was before a rollback deleted it",
+            "The plan deletes `old`, which a rollback has brought back",
+            "The plan gives `web.value` the value that a rollback has taken back",
+        ]
+    );
+    assert_eq!(bench.objects(), "old=1 web=1");
+
+    bench.succeed(with(things("web=2 new=1"), "/Selection", json!({ "Force": ["web", "new", "old"] }))).await;
+    assert_eq!(bench.objects(), "new=1 web=2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fix_with_other_values_goes_through_after_a_rollback() {
+    let bench = Bench::after_rollback("web=1", "web=2 new=1").await;
+    bench.succeed(things("web=3 new=2")).await;
+    assert_eq!(bench.objects(), "new=2 web=3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_of_the_reverted_source_ends_the_protection_of_a_rollback() {
+    let bench = Bench::after_rollback("web=1", "web=2").await;
+    bench.world.apply(things("web=1")).await.unwrap();
+    bench.succeed(things("web=2")).await;
+    assert_eq!(bench.objects(), "web=2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_that_excludes_a_rolled_back_resource_leaves_it_protected() {
+    let bench = Bench::after_rollback("web=1", "web=2").await;
+    bench.succeed(with(things("web=2 other=1"), "/Selection", json!({ "Exclude": ["web"] }))).await;
+    assert_eq!(bench.stops(things("web=2 other=1")).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_after_a_restore_goes_through() {
+    let bench = Bench::with(things("web=1")).await;
+    assert_eq!(bench.fail(things("web=2")).await, "web=Restored");
+    bench.succeed(things("web=2")).await;
+    assert_eq!(bench.objects(), "web=2");
+}
