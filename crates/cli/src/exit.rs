@@ -1,7 +1,7 @@
 //! Exit codes, and the output of usage errors.
 
 use formwork_api::ErrorDetail;
-use formwork_core_model::ErrorCode;
+use formwork_core_model::{ErrorCode, Failure};
 use std::process::ExitCode;
 
 /// How a command ends (cli reference, "Exit codes").
@@ -70,15 +70,9 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Whether the error of a successful operation says that it could not delete a removed resource, or that a plugin has dropped
-/// a declared value. Its command then fails.
-/// The old object of a replacement does not count: the API specifies that its disposal fails no deploy.
+/// Whether the error of a successful operation fails its command.
 pub(crate) fn fails_command(error: &ErrorDetail) -> bool {
-    error.code == ErrorCode::FormationDeleteFailed.as_str()
-        || error
-            .meta
-            .as_ref()
-            .is_some_and(|meta| meta.get("failed_removals").or(meta.get("dropped_values")).is_some())
+    Failure::fails_command(&error.code, error.meta.as_ref())
 }
 
 /// Prints a usage error or a help text, and returns its exit code.

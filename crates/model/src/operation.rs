@@ -55,6 +55,13 @@ impl Failure {
         Self { code: code.as_str().to_owned(), message: message.into(), meta: None }
     }
 
+    /// Whether the error of a successful operation says that it could not delete a removed resource, or that a plugin has
+    /// dropped a declared value. The old object of a replacement does not count: the API specifies that its disposal fails no deploy.
+    pub fn fails_command(code: &str, meta: Option<&Json>) -> bool {
+        code == ErrorCode::FormationDeleteFailed.as_str()
+            || meta.is_some_and(|meta| meta.get("failed_removals").or(meta.get("dropped_values")).is_some())
+    }
+
     /// Sets the metadata.
     #[must_use]
     pub fn meta(mut self, meta: Json) -> Self {
@@ -94,4 +101,19 @@ pub struct OperationRecord {
     /// Why it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
+    /// Whether it is a rollback whose plan cannot return every resource.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_incomplete: bool,
+}
+
+impl OperationRecord {
+    /// Its status as reports give it. An operation whose steps leave a part of its request undone has failed.
+    pub fn reported_status(&self) -> OperationStatus {
+        let has_error =
+            self.failure.as_ref().is_some_and(|own| Failure::fails_command(&own.code, own.meta.as_ref()));
+        match self.status {
+            OperationStatus::Succeeded if self.is_incomplete || has_error => OperationStatus::Failed,
+            status => status,
+        }
+    }
 }

@@ -7,9 +7,8 @@ use crate::session::Session;
 use crate::ui::plan_stacks::{self, StackLine};
 use crate::ui::style::Styles;
 use crate::ui::{self, machine, say};
-use formwork_api::view::Plan;
-use formwork_api::{CommandUpdate, Operation};
-use formwork_core_model::{ErrorCode, EventStatus, ProjectId};
+use formwork_api::view::{Plan, decode};
+use formwork_api::{CommandDetails, CommandStatus, Operation};
 use owo_colors::OwoColorize as _;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -30,22 +29,6 @@ pub(super) enum Outcome {
     Waiting,
 }
 
-impl Outcome {
-    /// The outcome of a stack that was to change, from the states of its resources in an operation that has not succeeded.
-    fn of_updates(updates: &[&CommandUpdate]) -> Self {
-        let has = |state: &str| updates.iter().any(|update| update.state == state);
-        if has("Failed") {
-            Self::Failed
-        } else if has("Rejected") {
-            Self::Skipped
-        } else if updates.iter().all(|update| update.state == "Success") {
-            Self::Finished
-        } else {
-            Self::Stopped
-        }
-    }
-}
-
 /// One stack of a command on several formae.
 #[derive(Debug, Serialize)]
 struct StackOutcome {
@@ -61,19 +44,10 @@ struct StackOutcome {
     waits_for: String,
 }
 
-/// A resource that a plan moves between stacks. Its step belongs to the new one.
-#[derive(Debug)]
-struct MovedResource {
-    from: String,
-    to: String,
-    label: String,
-}
-
 /// The stacks of one plan. Those that it changes count as stopped until its operation has ended.
 #[derive(Debug, Default)]
 pub(super) struct PlannedStacks {
     stacks: Vec<StackOutcome>,
-    moves: Vec<MovedResource>,
     /// Whether a failure undoes the changes of the other stacks too.
     undoes: bool,
 }
@@ -110,12 +84,7 @@ impl PlannedStacks {
                 });
             }
         }
-        let moves = plan_stacks::moves(planned).map(|(from, change)| MovedResource {
-            from: from.to_owned(),
-            to: change.stack.clone().unwrap_or_default(),
-            label: change.logical_id.clone(),
-        });
-        Self { stacks, moves: moves.collect(), undoes: planned.restores || planned.rolls_back }
+        Self { stacks, undoes: planned.restores || planned.rolls_back }
     }
 
     /// Makes exactly these formae wait. A review that is applied from its source has run a later plan than it shows.
@@ -147,8 +116,6 @@ impl PlannedStacks {
 #[derive(Debug, Default)]
 pub(super) struct ApplyReport {
     stacks: Vec<StackOutcome>,
-    /// The moves of the last plan.
-    moves: Vec<MovedResource>,
     undoes: bool,
     /// Whether no further plan may run, as after a cancellation.
     is_stopped: bool,
@@ -169,7 +136,6 @@ impl ApplyReport {
         let sources: BTreeSet<&String> = planned.stacks.iter().map(|own| &own.source).collect();
         self.stacks.retain(|own| own.chart.is_none() && !sources.contains(&own.source));
         self.stacks.extend(planned.stacks);
-        self.moves = planned.moves;
         self.undoes = planned.undoes;
         self.plans += 1;
         self.operations.extend(operation.map(str::to_owned));
@@ -203,37 +169,24 @@ impl ApplyReport {
         if exit == Exit::Done || self.stacks.is_empty() {
             return self.succeed();
         }
-        let error = ended.operation.error.as_ref();
-        self.is_stopped =
-            self.undoes || error.is_some_and(|error| error.code == ErrorCode::Canceled.as_str());
-        let Ok(StepResults { updates, failed }) = StepResults::read(session, &ended.operation.id).await
-        else {
+        let Ok((command, details)) = read_command(session, &ended.operation.id).await else {
             self.is_stopped = true;
             return;
         };
         // A failure outside the steps, such as that of a hook, may concern any stack.
-        let is_unclear = failed.is_empty() || self.undoes;
-        self.is_stopped |= is_unclear;
-        let project = ProjectId::from(ended.project_id.as_str());
+        let has_failed_step =
+            command.resource_updates.iter().flatten().any(|update| update.state == "Failed");
+        self.is_stopped = self.undoes || command.state != "Failed" || !has_failed_step;
         for own in &mut self.stacks {
-            let Some(stack) = &own.stack else { continue };
-            let is_planned = matches!(own.outcome, Outcome::Stopped | Outcome::Unchanged);
-            if is_planned && failed.contains(formwork_forma::stack_id(&project, stack).as_str()) {
-                own.outcome = Outcome::Failed;
-            } else if own.outcome == Outcome::Stopped {
-                let is_own = |update: &&CommandUpdate| {
-                    let mut lost = self.moves.iter().filter(|moved| moved.from == *stack);
-                    update.stack_name == *stack
-                        || lost.any(|moved| {
-                            moved.to == update.stack_name && moved.label == update.resource_label
-                        })
-                };
-                let updates: Vec<_> = updates.iter().filter(is_own).collect();
-                own.outcome = match Outcome::of_updates(&updates) {
-                    Outcome::Finished if is_unclear => Outcome::Stopped,
-                    outcome => outcome,
-                };
-            }
+            let state = own.stack.as_ref().and_then(|stack| details.stack_states.get(stack));
+            own.outcome = match (own.outcome, state.map(String::as_str)) {
+                (Outcome::Stopped | Outcome::Unchanged, Some("Failed")) if has_failed_step => Outcome::Failed,
+                (Outcome::Stopped, Some("Skipped")) => Outcome::Skipped,
+                // A stack whose only change is a setting has no part in the operation.
+                (Outcome::Stopped, None) if !self.is_stopped => Outcome::Finished,
+                (Outcome::Stopped, Some("Success")) => Outcome::Finished,
+                (outcome, _) => outcome,
+            };
         }
     }
 
@@ -326,39 +279,16 @@ impl ApplyReport {
     }
 }
 
-/// The results of an ended operation's steps.
-struct StepResults {
-    updates: Vec<CommandUpdate>,
-    /// The ids of the stacks in which a step has failed. The updates lack some steps, such as reads.
-    failed: BTreeSet<String>,
-}
-
-impl StepResults {
-    async fn read(session: &Session, operation: &str) -> Result<Self, CommandError> {
-        let status = super::command::single_command(&super::command::fetch(session, operation).await?)?;
-        let mut failed = BTreeSet::new();
-        let mut after = 0;
-        loop {
-            let page = session.client().list_operation_events(operation, after, None).await?;
-            let is_last = page.complete || page.data.is_empty();
-            after = page.next_after;
-            for event in page.data {
-                if event.status == EventStatus::Failed && event.logical_id.is_some() {
-                    failed.insert(event.formation_id);
-                }
-            }
-            if is_last {
-                return Ok(Self { updates: status.resource_updates.unwrap_or_default(), failed });
-            }
-        }
-    }
+/// Fetches an ended operation as a command, which has the state of each stack.
+async fn read_command(session: &Session, id: &str) -> Result<(CommandStatus, CommandDetails), CommandError> {
+    let found = super::command::fetch(session, id).await?;
+    Ok((super::command::single_command(&found)?, decode(&found["Commands"][0])?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use anstream::adapter::strip_str;
-    use formwork_api::view::decode;
 
     /// The stacks of a plan that updates `changed`, and in which `waiting` wait.
     fn planned(unchanged: &[&str], changed: &[&str], waiting: &[&str]) -> PlannedStacks {
@@ -393,23 +323,6 @@ mod tests {
           app       not finished
           web.pkl   waits for the output `id` of db
         ");
-    }
-
-    #[test]
-    fn a_stack_has_finished_only_if_all_of_its_resources_have() {
-        for (states, expected) in [
-            (&["Success", "Success"][..], Outcome::Finished),
-            (&["Success", "Rejected"], Outcome::Skipped),
-            (&["Rejected", "Failed"], Outcome::Failed),
-            (&["Success", "Canceled"], Outcome::Stopped),
-        ] {
-            let update = |state: &&str| {
-                let update = json!({ "StackName": "s", "ResourceType": "File", "ResourceLabel": "f", "Operation": "update", "State": state });
-                decode::<CommandUpdate>(&update).expect("an update")
-            };
-            let updates: Vec<CommandUpdate> = states.iter().map(update).collect();
-            assert_eq!(Outcome::of_updates(&updates.iter().collect::<Vec<_>>()), expected, "{states:?}");
-        }
     }
 
     #[test]

@@ -50,14 +50,13 @@ pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandE
     send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
-/// Decodes commands for human output. A state edit is shown under its own name, not as an `apply` or a `destroy`, and
-/// an emergency is marked.
+/// Decodes commands for human output. Each is shown under its own name, such as `rollback`, and an emergency is marked.
 pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, CommandError> {
     let mut list: CommandStatuses = decode(found)?;
     for (at, command) in list.commands.iter_mut().enumerate() {
         let details: CommandDetails = decode(&found["Commands"][at])?;
-        if let Some(edit) = details.state_edit {
-            command.command = edit;
+        if let Some(name) = details.name {
+            command.command = name;
         }
         if details.provenance.is_some_and(|about| about.emergency.is_some()) {
             command.command.push_str(" (emergency)");

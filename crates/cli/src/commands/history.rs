@@ -98,7 +98,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
     let path = format!("/commands/{}/plan", Client::segment(id));
     let answer = match send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await {
         Err(CommandError::Refused { error, .. }) if error.body.code == ErrorCode::Forbidden.as_str() => {
-            notice::warn("the plan is not shown: that needs the permission to plan its stacks");
+            notice::warn("the plan is not shown: that needs the permission to plan all of its stacks");
             None
         }
         answer => Some(answer?),
@@ -116,7 +116,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
             let options = plan::Options { source: None, all_properties: arguments.all_properties };
             crate::ui::plan_report::print(planned, options, crate::args::PlanFormat::Text)?;
         }
-        json::print_text(&ui::unfinished(&command))
+        json::print_text(&ui::outcomes(&command, planned.is_none()))
     })?;
     if arguments.watch {
         return Ok(exit_code(session, command.state == "Success", command.error.as_ref()));

@@ -2,7 +2,6 @@
 
 use super::{literal, table, text};
 use formwork_api::{Blame, BlamedProperty, CommandStatus, CommandStatuses, DriftStatus, Provenance};
-use formwork_core_model::restore::restored_apply;
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -18,7 +17,7 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
     let row = |(status, about): (&CommandStatus, &Provenance)| {
         [
             status.command_id.clone(),
-            command(status, about).to_owned(),
+            status.command.clone(),
             status.state.clone(),
             status.stacks.join(", "),
             status.start_ts.to_string(),
@@ -38,19 +37,6 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
         let _ = writeln!(shown, "there are more: add `--before {}`", clean(&last.command_id));
     }
     shown
-}
-
-/// The name to show for an operation. A rollback, a rotation and a restore each get their own.
-fn command<'a>(command: &'a CommandStatus, about: &Provenance) -> &'a str {
-    if about.rollback_to.is_some() {
-        if about.emergency.is_some() { "rollback (emergency)" } else { "rollback" }
-    } else if about.rotates.is_some() {
-        if about.emergency.is_some() { "rotate (emergency)" } else { "rotate" }
-    } else if restored_apply(&command.command_id.as_str().into()).is_some() {
-        "restore"
-    } else {
-        &command.command
-    }
 }
 
 /// The numbers of an operation's changes, followed by those inside its Terraform roots and modules.
@@ -103,7 +89,7 @@ pub(crate) fn heading(status: &CommandStatus, about: &Provenance) -> String {
     let variables: Vec<String> = about.variables.iter().map(variable).collect();
     let review = about.review_id.as_ref().zip(about.approved_by.as_ref());
     fields(&[
-        ("operation", Some(format!("{}  {}, {}", status.command_id, command(status, about), status.state))),
+        ("operation", Some(format!("{}  {}, {}", status.command_id, status.command, status.state))),
         ("back to", about.rollback_to.clone()),
         ("rotates", about.rotates.clone()),
         ("message", about.message.clone()),
@@ -121,27 +107,29 @@ pub(crate) fn heading(status: &CommandStatus, about: &Provenance) -> String {
     ])
 }
 
-/// The changes of an operation that did not take full effect; empty if there are none.
-pub(crate) fn unfinished(command: &CommandStatus) -> String {
+/// The changes of an operation that did not take full effect, or all of them; empty if there are none.
+pub(crate) fn outcomes(command: &CommandStatus, all: bool) -> String {
     let updates = command.resource_updates.iter().flatten();
-    let rows: Vec<_> = (updates.filter(|update| update.state != "Success" || update.state_message.is_some()))
-        .map(|update| {
-            let reason =
-                update.error_message.clone().or_else(|| update.state_message.clone()).unwrap_or_default();
-            [
-                update.operation.clone(),
-                update.resource_label.clone(),
-                update.stack_name.clone(),
-                update.state.clone(),
-                reason,
-            ]
-        })
-        .collect();
+    let rows: Vec<_> = (updates
+        .filter(|update| all || update.state != "Success" || update.state_message.is_some()))
+    .map(|update| {
+        let reason =
+            update.error_message.clone().or_else(|| update.state_message.clone()).unwrap_or_default();
+        [
+            update.operation.clone(),
+            update.resource_label.clone(),
+            update.stack_name.clone(),
+            update.state.clone(),
+            reason,
+        ]
+    })
+    .collect();
     if rows.is_empty() {
         return String::new();
     }
     format!(
-        "\nNot completed:\n{}",
+        "\n{}:\n{}",
+        if all { "Changes" } else { "Not completed" },
         table::render_or_say(["Operation", "Label", "Stack", "State", "Reason"], rows, "")
     )
 }

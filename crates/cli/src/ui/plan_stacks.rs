@@ -22,7 +22,7 @@ pub(crate) fn changed(planned: &Plan) -> BTreeSet<&str> {
 }
 
 /// The changes that move a resource to another stack, each after the stack that loses it.
-pub(crate) fn moves(planned: &Plan) -> impl Iterator<Item = (&str, &Change)> {
+fn moves(planned: &Plan) -> impl Iterator<Item = (&str, &Change)> {
     planned.changes.iter().filter_map(|change| Some((plan_summary::former_stack(change)?, change)))
 }
 

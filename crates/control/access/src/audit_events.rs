@@ -23,6 +23,8 @@ pub enum AuditKind {
     Apply,
     /// A destroy of a stack.
     Destroy,
+    /// A request to stop an operation.
+    Cancel,
     /// The submission of a review.
     Submit,
     /// An approval of a review, or a denied attempt to approve or reject one.
@@ -45,9 +47,10 @@ pub enum AuditKind {
 
 impl AuditKind {
     /// Every kind.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Apply,
         Self::Destroy,
+        Self::Cancel,
         Self::Submit,
         Self::Approve,
         Self::Reject,
@@ -64,6 +67,7 @@ impl AuditKind {
         match self {
             Self::Apply => "apply",
             Self::Destroy => "destroy",
+            Self::Cancel => "cancel",
             Self::Submit => "submit",
             Self::Approve => "approve",
             Self::Reject => "reject",
@@ -86,6 +90,7 @@ impl AuditKind {
             return if detail.get("review_id").is_some() { Self::Lift } else { Self::Require };
         }
         match (record.action.as_str(), detail["review"].as_str()) {
+            _ if detail["cancel"] == true => Self::Cancel,
             (EMERGENCY, _) => Self::Emergency,
             (_, Some("submitted" | "outdated")) => Self::Submit,
             (_, Some("approved")) => Self::Approve,

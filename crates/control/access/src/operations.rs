@@ -3,7 +3,7 @@
 //! An operation changes either the stacks of a forma or one formation, and the two require different IAM actions.
 
 use crate::authorise::AccessRequest;
-use crate::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, PLAN, stack_request};
+use crate::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
 use formwork_core_model::{OperationKind, OperationRecord, StackId, TARGET_STACK};
 use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
@@ -16,6 +16,18 @@ pub fn follows(principal: &Principal, record: &OperationRecord) -> bool {
     };
     crate::authorise::sees(principal, &record.project)
         && (principal.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
+}
+
+/// The stacks whose part of an operation a principal may see: all if it may follow it, and otherwise those that it may list.
+/// `None` if it may not know of the operation.
+pub fn shown_stacks<'a>(principal: &Principal, record: &'a OperationRecord) -> Option<Vec<&'a str>> {
+    let mut stacks: Vec<&str> = stacks_of(record).collect();
+    if follows(principal, record) {
+        return Some(stacks);
+    }
+    stacks.retain(|name| crate::authorise::may(principal, &stack_request(LIST, &record.project, name)));
+    let is_shown = is_of_formae(record) && crate::authorise::sees(principal, &record.project);
+    (is_shown && !stacks.is_empty()).then_some(stacks)
 }
 
 /// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its
@@ -62,7 +74,7 @@ fn action_to_start(kind: OperationKind) -> &'static str {
 pub fn access_requests(record: &OperationRecord, intent: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
         let action = match (intent, record.kind) {
-            (Intent::Follow, _) => "stacks:ListStacks",
+            (Intent::Follow, _) => LIST,
             (Intent::Plan, _) => PLAN,
             (Intent::Start, OperationKind::Delete) => DESTROY,
             (Intent::Start, OperationKind::Create | OperationKind::Update) => APPLY,

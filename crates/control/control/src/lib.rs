@@ -59,8 +59,8 @@ pub use formwork_commands::apply::ApplyForma;
 pub use formwork_commands::destroy::{DestroyForma, DestroySelector};
 pub use formwork_commands::formae::{Formae, State};
 pub use formwork_commands::operations::{
-    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
-    ResourceUpdate, UpdateState,
+    CancelSelector, ChangeCounts, CommandList, CommandQuery, CommandState, CommandView, OperationView,
+    Operations, ResourceUpdate, UpdateState,
 };
 pub use formwork_commands::plan_file::ApplyPlanFile;
 pub use formwork_commands::planning::lookups::{LookUp, PlannedOutputs};
@@ -139,7 +139,7 @@ pub use inventory::{
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};
 pub use overview::{
-    GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary, StateGraph,
-    StateNode, VisibleStack,
+    GraphQuery, LastOperation, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary,
+    StateGraph, StateNode, VisibleStack,
 };
 pub use rules::{Replay, ReplayedOperation, Rules};

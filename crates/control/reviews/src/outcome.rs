@@ -49,10 +49,7 @@ impl Reviews {
             // A requirement is lifted in one transaction, without an operation.
             return Ok((doc.status == ReviewStatus::Applied).then_some(ReviewOutcome::Succeeded));
         };
-        let end = self.services.reader.operation(id).await?.map(|operation| OperationEnd {
-            status: operation.status,
-            code: operation.failure.map(|failure| failure.code),
-        });
+        let end = self.services.reader.operation(id).await?.map(OperationEnd::from);
         Ok(end.as_ref().or(doc.pruned_operation.as_ref()).map(ReviewOutcome::from_end))
     }
 

@@ -458,6 +458,8 @@ impl Reviews {
         }
         let parts = changed_parts(&self.services, plan, &planned.changes);
         let confirmations = latest_confirmations(&self.services, &plan.project, &parts).await?;
+        let of_resources = plan.steps.iter().filter_map(|step| Provenance::counted_action(plan, step));
+        let of_objects = planned.changes.iter().flat_map(|change| &change.details.inner_changes);
         Ok(ReviewDoc {
             status: ReviewStatus::Pending,
             command: request.command().to_owned(),
@@ -484,7 +486,7 @@ impl Reviews {
             lacking: BTreeMap::new(),
             reasons: reasons.clone(),
             targets_of_own_updates: targets_of_own_updates.clone(),
-            changes: Provenance::count(plan),
+            changes: Provenance::count_by_name(of_resources.chain(of_objects.map(|object| object.action))),
             submitter: self.participant(principal).await?,
             report: formwork_identity::ClientReport {
                 commit_url: principal.via.commit_url(),

@@ -132,6 +132,7 @@ fn request(plan: Plan) -> BeginRequest {
         decisions: BTreeMap::new(),
         elsewhere: BTreeMap::new(),
         note: None,
+        is_incomplete: false,
         history: Vec::new(),
     }
 }

@@ -578,6 +578,7 @@ async fn begin(
         decisions,
         elsewhere,
         note,
+        is_incomplete,
         history,
     } = request;
     let now = shared.clock.now();
@@ -629,6 +630,7 @@ async fn begin(
         updated_at: now,
         finished_at: None,
         failure: None,
+        is_incomplete,
     };
     attachments.parallelism = Requester::current().parallelism();
     let mut slots = seal_all(&shared.key, &id, &attachments.stored_with(&secrets));

@@ -48,6 +48,8 @@ pub struct BeginRequest {
     pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
     /// The note of the operation's first event.
     pub note: Option<String>,
+    /// Whether it is a rollback whose plan cannot return every resource.
+    pub is_incomplete: bool,
     /// Its history entries.
     pub history: Vec<HistoryEntry>,
 }

@@ -3,7 +3,7 @@
 //! A review is a plan that was submitted for approval.
 
 use crate::{StoredObject, UnreadableRecord};
-use formwork_core_model::OperationStatus;
+use formwork_core_model::{OperationRecord, OperationStatus};
 use serde::{Deserialize, Serialize};
 
 /// The object type of reviews.
@@ -60,4 +60,10 @@ pub struct OperationEnd {
     pub status: OperationStatus,
     /// The code of its failure, if it has failed.
     pub code: Option<String>,
+}
+
+impl From<OperationRecord> for OperationEnd {
+    fn from(record: OperationRecord) -> Self {
+        Self { status: record.reported_status(), code: record.failure.map(|failure| failure.code) }
+    }
 }

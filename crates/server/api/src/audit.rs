@@ -21,7 +21,7 @@ pub struct AuditEvents {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct AuditEvent {
-    /// `apply`, `destroy`, `submit`, `approve`, `reject`, `withdraw`, `require`, `lift`, `unapproved` (a change that was
+    /// `apply`, `destroy`, `cancel`, `submit`, `approve`, `reject`, `withdraw`, `require`, `lift`, `unapproved` (a change that was
     /// refused for lack of approval), `emergency` or `other`.
     pub kind: String,
     /// The stack, if the decision was about one.

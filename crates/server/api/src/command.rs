@@ -2,6 +2,7 @@
 
 use crate::{ErrorDetail, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// Commands, newest first.
@@ -29,7 +30,7 @@ pub struct CommandStatus {
     pub source: String,
     /// Who asked for it.
     pub subject: String,
-    /// Its state.
+    /// Its state. An incomplete rollback or restore has failed.
     #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled)$")]
     pub state: String,
     /// When it began.
@@ -37,7 +38,7 @@ pub struct CommandStatus {
     /// When it ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_ts: Option<Time>,
-    /// The stacks that it changes, by name.
+    /// The stacks that it changes and that the caller may see, by name.
     pub stacks: Vec<String>,
     /// Why it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,6 +53,12 @@ pub struct CommandStatus {
 #[serde(rename_all = "PascalCase")]
 #[non_exhaustive]
 pub struct CommandDetails {
+    /// `apply`, `destroy`, `rollback`, `restore`, `rotate`, `state rm` or `state mv`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The state of its part in each stack. That is a command's state, or `Skipped` after a failure in another stack.
+    #[serde(default)]
+    pub stack_states: BTreeMap<String, String>,
     /// `state rm` or `state mv`, if the command only edited the state. `Command` is then `destroy` or `apply`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_edit: Option<String>,
@@ -60,7 +67,7 @@ pub struct CommandDetails {
     pub provenance: Option<crate::Provenance>,
 }
 
-/// The change to one resource, and its state.
+/// The change to one resource, or to one object of a Terraform root or module call, and its state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct CommandUpdate {
@@ -68,20 +75,23 @@ pub struct CommandUpdate {
     pub stack_name: String,
     /// Its type.
     pub resource_type: String,
-    /// Its label.
+    /// Its label; for an object, `LABEL/ADDRESS`.
     pub resource_label: String,
+    /// For an object, its address in its root or module call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
     /// The action (`create`, `update`, `replace`, `delete`, …).
     pub operation: String,
-    /// The state of that action.
-    #[schema(pattern = "^(NotStarted|InProgress|Success|Failed|Rejected|Canceled)$")]
+    /// The state of that action. A resource that a rollback or a restore has not returned is `Left`.
+    #[schema(pattern = "^(NotStarted|InProgress|Success|Failed|Rejected|Canceled|Undone|Left)$")]
     pub state: String,
     /// The provider's id.
     #[serde(rename = "NativeID", default, skip_serializing_if = "Option::is_none")]
     pub native_id: Option<String>,
-    /// Why it failed, or was not begun.
+    /// Why it failed, was not begun or was left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_message: Option<String>,
-    /// The reason for a wait, or the action of a rollback.
+    /// The reason for a wait, or the result of its undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_message: Option<String>,
     /// The attempt, from 1.

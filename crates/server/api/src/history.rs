@@ -60,7 +60,7 @@ pub struct Provenance {
     /// The generator that it rotates, as `STACK/LABEL`, if it does nothing else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotates: Option<String>,
-    /// The number of planned changes of resources, by action.
+    /// The number of changes of resources that it has made and that were not undone, by action. In a blame, the planned ones.
     #[serde(default)]
     pub changes: BTreeMap<String, u64>,
     /// The same for the objects of Terraform roots and module calls.

@@ -68,7 +68,7 @@ pub struct StackOverview {
     pub expires_at: Option<Time>,
     /// Whether its changes need an approved review.
     pub requires_approval: bool,
-    /// Its latest operation that the caller may follow.
+    /// Its latest operation that the caller may see.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_operation: Option<LastOperation>,
 }
@@ -79,9 +79,9 @@ pub struct StackOverview {
 pub struct LastOperation {
     /// Its id.
     pub id: String,
-    /// `apply`, `destroy`, `state rm` or `state mv`.
+    /// `apply`, `destroy`, `rollback`, `restore`, `rotate`, `state rm` or `state mv`.
     pub command: String,
-    /// `NotStarted`, `InProgress`, `Canceling`, `Success`, `Failed` or `Canceled`.
+    /// The state of the stack's part: `NotStarted`, `InProgress`, `Canceling`, `Success`, `Failed`, `Canceled` or `Skipped`.
     pub state: String,
     /// When it began.
     pub started_at: Time,

@@ -84,7 +84,7 @@ pub struct Review {
     /// The environment that it was submitted for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
-    /// The number of changes of resources, by action.
+    /// The number of changes of resources, and of the objects in Terraform roots and module calls, by action.
     #[serde(default)]
     pub changes: BTreeMap<String, u64>,
     /// The name of the submitting credential's owner.

@@ -28,6 +28,7 @@ import { loadStackNames } from "./stacks.js";
 const KINDS = {
   apply: "Apply",
   destroy: "Destroy",
+  cancel: "Cancel an operation",
   submit: "Submit a review",
   approve: "Approve a review",
   reject: "Reject a review",

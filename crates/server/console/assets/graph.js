@@ -23,7 +23,9 @@ async function loadFailedSteps(stack) {
   const found = await ifVisible(get(route`commands/${stack.last_operation.id}/status`));
   /** @type {Update[]} */
   const steps = found?.Commands[0]?.ResourceUpdates ?? [];
-  return steps.filter((step) => step.State === "Failed" && [stack.name, stack.formation_id].includes(step.StackName));
+  return steps.filter(
+    (step) => step.State === "Failed" && !step.Address && [stack.name, stack.formation_id].includes(step.StackName),
+  );
 }
 
 /** A resource whose create failed is not in the state, so it is taken from the operation. @param {string} name @param {Stack} [stack] */

@@ -34,18 +34,11 @@ const SEARCHED_FOR_VALUES = 10;
 export const isRunning = (command) => ["NotStarted", "InProgress", "Canceling"].includes(command.State);
 
 /** @param {Command} command */
-function verbOf(command) {
-  if (command.CommandId.endsWith("_restore")) return "restore";
-  if (command.Provenance?.rotates) return "rotate";
-  return command.Provenance?.rollback_to ? "rollback" : (command.StateEdit ?? command.Command);
-}
-
-/** @param {Command} command */
 const stacksOf = (command) => command.Stacks.filter((it) => !it.startsWith("$")).join(", ");
 
 /** @param {Command} command */
 export const titleOf = (command) =>
-  clean(command.Provenance?.message || `${words(verbOf(command))} ${stacksOf(command)}`);
+  clean(command.Provenance?.message || `${words(command.Name)} ${stacksOf(command)}`);
 
 /** @param {Command} command */
 export const personOf = (command) =>
@@ -54,7 +47,7 @@ export const personOf = (command) =>
 const commandRow = (/** @type {Command} */ it) => [
   html`<a class="name" href=${isRunning(it) ? to.progress(it.CommandId) : to.operation(it.CommandId)}>${titleOf(it)}</a>
     ${it.Provenance?.emergency ? html`${badge("red", "Emergency")}<div class="text">${clean(it.Provenance.emergency)}</div>` : nothing}
-    <div class="quiet">${verbOf(it)} · ${clean(stacksOf(it))}</div>`,
+    <div class="quiet">${it.Name} · ${clean(stacksOf(it))}</div>`,
   status(it.State),
   it.Provenance?.object_changes
     ? html`${changeCounts(it.Provenance.changes)}<div class="quiet">Objects: ${changeCounts(it.Provenance.object_changes)}</div>`

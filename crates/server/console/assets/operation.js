@@ -30,7 +30,7 @@ import { members } from "./values.js";
 /** @import { Command, OperationEvent, Screen, Update, Visit } from "./types.js" */
 
 /** The order of resources: those that need attention come first. */
-const STATES = ["Failed", "Rejected", "InProgress", "Canceled", "NotStarted", "RolledBack", "Success"];
+const STATES = ["Failed", "Left", "Rejected", "InProgress", "Canceled", "NotStarted", "Undone", "Success"];
 const EVENTS_PAGE = 200;
 
 /** @param {string} id @returns {Promise<Command>} */
@@ -90,14 +90,10 @@ export async function operationScreen({ id }) {
   return { title: titleOf(command), view: () => frame(command, "plan", body()), filtersLocally: true };
 }
 
-/** The API reports a step that was undone as a success with a note. @param {Update} update @returns {Update} */
-const withRollback = (update) =>
-  update.StateMessage === "undone" ? { ...update, State: "RolledBack", StateMessage: undefined } : update;
-
 /** A resource with its stack, linked to its history, which outlives it. A target has neither. @param {Update} update */
-function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: label }) {
+function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: label, Address: address }) {
   if (stack.startsWith("$")) return html`<span class="name">${clean(label)}</span><div class="quiet">${clean(type)}</div>`;
-  return html`<a class="name" href=${href("history", { stack, resource: `${stack}/${type}/${label}` })}>${clean(label)}</a>
+  return html`<a class="name" href=${href("history", { stack, resource: address ? `${stack}/${label}` : `${stack}/${type}/${label}` })}>${clean(label)}</a>
     <div class="quiet">${clean(`${type} · in stack ${stack}`)}</div>`;
 }
 
@@ -105,7 +101,7 @@ function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: lab
 const updateRow = (update) => [
   html`${resourceView(update)}
     ${update.ErrorMessage ? html`<div class="text error">${prose(update.ErrorMessage)}</div>` : nothing}
-    ${update.StateMessage ? html`<div class="text quiet">${prose(update.StateMessage)}</div>` : nothing}`,
+    ${update.StateMessage && update.State !== "Undone" ? html`<div class="text quiet">${prose(update.StateMessage)}</div>` : nothing}`,
   actionBadge(update.Operation),
   html`${status(update.State)}${(update.CurrentAttempt ?? 1) > 1 ? html`<div class="quiet">attempt ${update.CurrentAttempt}</div>` : nothing}`,
   typeof update.Duration === "number" && update.State !== "InProgress"
@@ -199,7 +195,7 @@ export async function progressScreen(visit) {
   const view = () => {
     const tab = param("show") === "events" ? "events" : "progress";
     if (tab === "events") stream ??= follow(visit.id, visit.signal, onChange);
-    const updates = (command.ResourceUpdates ?? []).filter((it) => it.Operation !== "no-op").map(withRollback);
+    const updates = command.ResourceUpdates ?? [];
     const done = updates.filter((it) => it.State === "Success").length;
     const isLost = stream?.isLost || hasFailed;
     const body = html`

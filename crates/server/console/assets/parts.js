@@ -15,7 +15,7 @@ export const PAGE = 50;
 const TONES = Object.entries({
   green: ["Success", "Succeeded", "Applied", "Completed", "Allowed"],
   red: ["Failed", "Apply failed", "Rejected", "Gone", "Denied"],
-  orange: ["Pending", "Waiting", "Changed", "Unreadable", "Requires action", "Canceling", "Apply canceled"],
+  orange: ["Pending", "Waiting", "Changed", "Unreadable", "Requires action", "Canceling", "Apply canceled", "Left"],
   blue: ["In progress", "Started", "Running", "Approved", "Applying"],
 });
 

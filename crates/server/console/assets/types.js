@@ -92,10 +92,10 @@
  */
 /**
  * @typedef {{StackName: string, ResourceType: string, ResourceLabel: string, Operation: string, State: string,
- *   ErrorMessage?: string, StateMessage?: string, CurrentAttempt?: number, Duration?: number}} Update
+ *   Address?: string, ErrorMessage?: string, StateMessage?: string, CurrentAttempt?: number, Duration?: number}} Update
  */
 /**
- * @typedef {{CommandId: string, Command: string, StateEdit?: string, Source: string, Subject: string, State: string,
+ * @typedef {{CommandId: string, Command: string, Name: string, Source: string, Subject: string, State: string,
  *   StartTs: string, EndTs?: string, Stacks: string[], Error?: ErrorDetail, ResourceUpdates?: Update[],
  *   Provenance?: Provenance}} Command
  */

@@ -84,7 +84,7 @@ export const TESTS = {
     await browser.open("bob", `operations/${await deploy(world, "mail", ["inbox", "broken", "outbox"])}`);
     await page.getByRole("status").getByText("Failed").waitFor();
     await page.getByRole("table").getByText(MARKUP).first().waitFor();
-    await sees(page, "Rolled back (1)");
+    await sees(page, "Undone (1)");
     await sees(page, "0 of 3 resources done");
     await browser.inspect(page, "progress-failed");
   },

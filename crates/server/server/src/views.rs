@@ -155,9 +155,12 @@ pub(crate) fn command(view: &control::CommandView) -> wire::CommandStatus {
         state: view.state.as_str().to_owned(),
         start_ts: record.started_at.into(),
         end_ts: record.finished_at.map(Into::into),
-        stacks: view.stacks().map(str::to_owned).collect(),
+        stacks: view.stacks.keys().cloned().collect(),
         error: record.failure.clone().map(Into::into),
-        resource_updates: view.updates.as_ref().map(|updates| updates.iter().map(command_update).collect()),
+        resource_updates: view
+            .updates
+            .as_ref()
+            .map(|updates| updates.iter().filter(|update| update.is_listed).map(command_update).collect()),
     }
 }
 
@@ -165,8 +168,9 @@ fn command_update(update: &control::ResourceUpdate) -> wire::CommandUpdate {
     let took = update.started_at.zip(update.changed_at).map(|(began, changed)| changed.since(began));
     wire::CommandUpdate {
         stack_name: update.stack.clone(),
-        resource_type: update.type_name.to_string(),
+        resource_type: update.type_name.clone(),
         resource_label: update.label.clone(),
+        address: update.address.clone(),
         operation: update.operation.to_owned(),
         state: update.state.as_str().to_owned(),
         native_id: update.native_id.as_ref().map(ToString::to_string),

@@ -232,6 +232,7 @@ impl World {
             started_at: self.now,
             updated_at: self.now,
             finished_at: None,
+            is_incomplete: false,
             failure: None,
         }
     }

@@ -220,13 +220,12 @@ async fn edit_state(
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
-/// A call's objects are listed from its last response, which a run that fails or is cancelled does not give.
+/// The state of a call whose run has failed or was cancelled has only a part of that run's changes.
 fn warn_of_unfinished_runs(entries: &[StateEntry]) {
     let is_call = |entry: &&StateEntry| is_module_call(&entry.type_name.as_str().into());
     for call in entries.iter().filter(is_call).filter(|call| call.status == "failed") {
         say(format_args!(
-            "warning: the last run of `{}` did not finish. Its state is saved, but its objects are listed as they were before \
-             that run. `formwork plan` shows what remains to be done",
+            "warning: the last run of `{}` did not finish. `formwork plan` shows what remains to be done",
             clean(&call.label)
         ));
     }

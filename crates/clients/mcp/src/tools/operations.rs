@@ -89,6 +89,8 @@ fn status(state: &str) -> &str {
         "Canceling" => "canceling",
         "Canceled" => "canceled",
         "Rejected" => "rejected",
+        "Undone" => "undone",
+        "Left" => "left",
         INTERRUPTED => "interrupted",
         other => other,
     }
@@ -153,10 +155,9 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
 fn entry(ListedCommand { status: command, details }: &ListedCommand) -> Value {
     let unknown = Provenance::default();
     let about = details.provenance.as_ref().unwrap_or(&unknown);
-    let verb = details.state_edit.as_deref().unwrap_or(&command.command);
     limit::without_empty(json!({
         "id": command.command_id,
-        "command": if about.rollback_to.is_some() { "rollback" } else if about.rotates.is_some() { "rotate" } else { verb },
+        "command": details.name.as_ref().unwrap_or(&command.command),
         "status": status(&command.state),
         "stacks": command.stacks,
         "started": command.start_ts,

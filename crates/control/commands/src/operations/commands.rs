@@ -1,25 +1,27 @@
 //! Lists, shows and cancels commands. A command is an operation as `formwork command` shows it. Operations on
 //! formations are included, since all operations share one table.
 
-use super::{Operations, follows, operation_view, stacks_of};
+use super::outcomes::{self, ChangeCounts, CommandState, ResourceUpdate, UpdateState};
+use super::{Operations, operation_view};
 use crate::records::selection::{SelectedOperations, check_operation_environment};
 use formwork_access::actors::source;
 use formwork_access::authorise;
+use formwork_access::operations::{follows, may_see_values, shown_stacks};
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{
-    Action, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
-    OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName,
+    ErrorCode, Event, Failure, OperationId, OperationKind, OperationRecord, OperationStatus, ProjectId,
 };
+use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::history::state_edit::StateEdit;
+use formwork_deploy::shared::restore::{RestoreStatus, report_of};
 use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{COMMANDS, Query, Searchable, truth};
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The number of operations that one query reads.
-const BATCH: usize = 100;
+use std::collections::BTreeMap;
 
 /// Selects the commands to list.
 #[derive(Clone, Debug, Default)]
@@ -48,16 +50,22 @@ pub struct CommandList {
     pub more: bool,
 }
 
-/// A command.
+/// A command, as far as one caller may see it.
 #[derive(Clone, Debug)]
 pub struct CommandView {
-    /// Its operation.
+    /// Its operation. It names all stacks, also those that are hidden from the caller.
     pub record: OperationRecord,
+    /// Its [name](command_name).
+    pub name: &'static str,
     /// Its state.
     pub state: CommandState,
     /// `state rm` or `state mv`, if it is one of them.
     pub state_edit: Option<&'static str>,
-    /// The progress of each resource; `None` in lists.
+    /// The state of its part in each stack, by name.
+    pub stacks: BTreeMap<String, CommandState>,
+    /// The changes that it has made.
+    pub changes: ChangeCounts,
+    /// The outcome of each step and object; `None` if they were not read.
     pub updates: Option<Vec<ResourceUpdate>>,
 }
 
@@ -72,9 +80,23 @@ impl CommandView {
         source(&self.record.actor)
     }
 
-    /// Its stacks, by name.
-    pub fn stacks(&self) -> impl Iterator<Item = &str> {
-        stacks_of(&self.record)
+    /// Leaves only the outcomes of the stacks that the caller sees, without the texts that may be about others.
+    fn conceal_other_stacks(&mut self) {
+        if let Some(updates) = &mut self.updates {
+            updates.retain(|update| self.stacks.contains_key(&update.stack));
+            for update in updates.iter_mut().filter(|update| update.state != UpdateState::Failed) {
+                update.error = None;
+                update.message = None;
+            }
+        }
+        if self.stacks.values().all(|state| *state == CommandState::Success) {
+            self.state = CommandState::Success;
+            self.record.failure = None;
+        } else if let Some(failure) = &mut self.record.failure {
+            "It has stacks that you may not see, so only your part of it is shown."
+                .clone_into(&mut failure.message);
+            failure.meta = None;
+        }
     }
 }
 
@@ -85,130 +107,40 @@ fn command(kind: OperationKind) -> &'static str {
     }
 }
 
-/// The command of an operation with these first events: `apply`, `destroy` or a state edit.
-pub fn command_name(record: &OperationRecord, events: &[Event]) -> &'static str {
-    state_edit(events).unwrap_or(command(record.kind))
+/// The name of an operation with this first event: `apply`, `destroy`, `rollback`, `rotate`, `restore` or a state edit.
+pub fn command_name(record: &OperationRecord, about: &Provenance, first: Option<&Event>) -> &'static str {
+    if about.rollback_to.is_some() {
+        "rollback"
+    } else if about.rotates.is_some() {
+        "rotate"
+    } else if restored_apply(&record.id).is_some() {
+        "restore"
+    } else {
+        state_edit(first).unwrap_or(command(record.kind))
+    }
 }
 
 /// The state edit that an operation's first event names.
-fn state_edit(events: &[Event]) -> Option<&'static str> {
-    let note = events.first()?.note.as_deref()?;
+fn state_edit(first: Option<&Event>) -> Option<&'static str> {
+    let note = first?.note.as_deref()?;
     StateEdit::ALL.into_iter().map(StateEdit::command).find(|command| *command == note)
 }
 
-/// The state of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CommandState {
-    /// It was accepted.
-    NotStarted,
-    /// It is running, or its process has died and no other has resumed it yet.
-    InProgress,
-    /// It was asked to stop and is waiting for calls in flight. A query matches it as `InProgress`.
-    Canceling,
-    /// Every step succeeded.
-    Success,
-    /// It ended with an error.
-    Failed,
-    /// It was canceled.
-    Canceled,
-}
-
-impl CommandState {
-    /// The state as it appears in the API and in queries.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::NotStarted => "NotStarted",
-            Self::InProgress => "InProgress",
-            Self::Canceling => "Canceling",
-            Self::Success => "Success",
-            Self::Failed => "Failed",
-            Self::Canceled => "Canceled",
-        }
-    }
-
-    /// The state that a record shows. It does not show whether a running command was asked to stop.
-    pub fn from_record(record: &OperationRecord) -> Self {
-        let canceled = ErrorCode::Canceled.as_str();
-        match (record.status, &record.failure) {
-            (OperationStatus::Pending, _) => Self::NotStarted,
-            (OperationStatus::Running, _) => Self::InProgress,
-            (OperationStatus::Succeeded, _) => Self::Success,
-            (OperationStatus::Failed, Some(failure)) if failure.code == canceled => Self::Canceled,
-            (OperationStatus::Failed, _) => Self::Failed,
-        }
-    }
-}
-
-/// The progress of one resource in a command.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ResourceUpdate {
-    /// Its stack, by name.
-    pub stack: String,
-    /// Its type.
-    pub type_name: TypeName,
-    /// Its label.
-    pub label: String,
-    /// The action (`create`, `update`, `replace`, `delete`, …).
-    pub operation: &'static str,
-    /// The state of the action.
-    pub state: UpdateState,
-    /// The provider's id of its object.
-    pub native_id: Option<NativeId>,
-    /// The reason that it failed or was skipped.
-    pub error: Option<String>,
-    /// The reason that it is waiting, or a note that it was rolled back.
-    pub message: Option<String>,
-    /// The attempt, from 1.
-    pub attempt: Option<u32>,
-    /// When it started.
-    pub started_at: Option<Timestamp>,
-    /// When it last changed.
-    pub changed_at: Option<Timestamp>,
-}
-
-/// The state of a resource's update.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UpdateState {
-    /// It has not started.
-    NotStarted,
-    /// It is running.
-    InProgress,
-    /// It succeeded.
-    Success,
-    /// It failed.
-    Failed,
-    /// It was skipped, because a dependency failed.
-    Rejected,
-    /// It was skipped, because the command was canceled.
-    Canceled,
-}
-
-impl UpdateState {
-    /// The state as it appears in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::NotStarted => "NotStarted",
-            Self::InProgress => "InProgress",
-            Self::Success => "Success",
-            Self::Failed => "Failed",
-            Self::Rejected => "Rejected",
-            Self::Canceled => "Canceled",
-        }
-    }
-}
-
 /// An operation, with the fields that a query can name.
-struct SearchedCommand<'a>(&'a OperationRecord);
+struct SearchedCommand<'a> {
+    record: &'a OperationRecord,
+    stacks: Vec<&'a str>,
+    state: CommandState,
+}
 
 impl Searchable for SearchedCommand<'_> {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
-        let Self(record) = self;
         let value = match field {
-            "id" => record.id.as_str(),
-            "client" => record.actor.as_str(),
-            "command" => command(record.kind),
-            "status" => CommandState::from_record(record).as_str(),
-            "stack" => return stacks_of(record).map(Cow::Borrowed).collect(),
+            "id" => self.record.id.as_str(),
+            "client" => self.record.actor.as_str(),
+            "command" => command(self.record.kind),
+            "status" => self.state.as_str(),
+            "stack" => return self.stacks.iter().copied().map(Cow::Borrowed).collect(),
             "managed" => return vec![truth(true)],
             _ => return Vec::new(),
         };
@@ -217,38 +149,13 @@ impl Searchable for SearchedCommand<'_> {
 }
 
 impl Operations {
-    /// The newest commands of a project that the principal may follow.
-    ///
-    /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
-    pub fn commands<'a>(
+    /// The first `limit` of some operations that the principal may see, as commands without their updates.
+    pub fn listed<'a>(
         &'a self,
         principal: &'a Principal,
-        asked: &'a CommandQuery,
-        limit: usize,
-    ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
-        Box::pin(async move {
-            let project = authorise::project_of(principal, asked.project_id.as_ref())?;
-            let query = Self::command_query(principal, asked)?;
-            let selected =
-                SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
-            let mut found = if let Some(ids) = query.only("id") {
-                selected.among(self.operations_named(ids).await?).await?
-            } else {
-                let most = limit.saturating_add(1);
-                self.latest(&project, &selected, most, |record| passes(principal, &query, record)).await?
-            };
-            found.retain(|record| record.project == project && passes(principal, &query, record));
-            self.listed(found, limit).await
-        })
-    }
-
-    /// The first `limit` of some operations, as commands.
-    pub fn listed(
-        &self,
         mut found: Vec<OperationRecord>,
         limit: usize,
-    ) -> BoxFuture<'_, Result<CommandList, ControlError>> {
+    ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
             let more = found.len() > limit;
             found.truncate(limit);
@@ -257,16 +164,15 @@ impl Operations {
             let ids: Vec<OperationId> = found.iter().map(|record| record.id.clone()).collect();
             let first_events = self.services.reader.first_events(&ids).await?;
             for record in found {
-                let state = self.command_state(&record).await?;
-                let state_edit =
-                    state_edit(first_events.get(&record.id).map_or(&[][..], std::slice::from_ref));
-                commands.push(CommandView { state, state_edit, record, updates: None });
+                let first = first_events.get(&record.id);
+                let view = self.view(principal, record, first, false).await?;
+                commands.push(CommandView { updates: None, ..view });
             }
             Ok(CommandList { commands, more })
         })
     }
 
-    /// One command, with the progress of each resource.
+    /// One command, with the outcome of each resource.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
@@ -276,19 +182,150 @@ impl Operations {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
         Box::pin(async move {
-            let found = self.services.reader.operation(id).await?.filter(|record| follows(principal, record));
+            let record = self.shown_record(principal, id).await?;
+            let events = self.services.reader.events(id, 0, 1).await?;
+            self.view(principal, record, events.first(), true).await
+        })
+    }
+
+    /// The record of an operation of which the principal may see at least a part.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub fn shown_record<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
+        Box::pin(async move {
+            let found = self.services.reader.operation(id).await?;
+            let found = found.filter(|record| shown_stacks(principal, record).is_some());
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
             check_operation_environment(&*self.services.reader, principal, &record).await?;
-            let view = operation_view(&*self.services.reader, &self.services, principal, record).await?;
-            let state = self.command_state(&view.record).await?;
-            let updates =
-                view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
-            Ok(CommandView {
-                state_edit: state_edit(&view.events),
-                record: view.record,
+            Ok(record)
+        })
+    }
+
+    /// An operation with this first event, as a command.
+    ///
+    /// Unless it is wanted `in_detail`, its plan and events are not read if it has done exactly what its provenance counts.
+    /// That keeps lists fast.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn view<'a>(
+        &'a self,
+        principal: &'a Principal,
+        record: OperationRecord,
+        first: Option<&'a Event>,
+        in_detail: bool,
+    ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
+        Box::pin(async move {
+            let about = Provenance::load(&*self.services.reader, &record.project, &record.id).await?;
+            let state = self.command_state(&record).await?;
+            let is_whole = follows(principal, &record);
+            let is_as_planned = state == CommandState::Success
+                && is_whole
+                && !about.has_conditions
+                && restored_apply(&record.id).is_none();
+            let shown = shown_stacks(principal, &record).unwrap_or_default();
+            let mut view = CommandView {
+                name: command_name(&record, &about, first),
                 state,
-                updates: Some(updates),
-            })
+                state_edit: state_edit(first),
+                stacks: shown.into_iter().map(|name| (name.to_owned(), state)).collect(),
+                changes: ChangeCounts::default(),
+                updates: None,
+                record,
+            };
+            if in_detail || !is_as_planned {
+                match self.add_outcomes(principal, &mut view, &about).await {
+                    Err(error) if !in_detail => {
+                        tracing::warn!(?error, "an operation is listed without its outcomes")
+                    }
+                    added => added?,
+                }
+            }
+            if !is_whole {
+                view.conceal_other_stacks();
+            }
+            view.changes = match &view.updates {
+                _ if is_as_planned => {
+                    ChangeCounts { resources: about.changes, objects: about.object_changes }
+                }
+                updates => ChangeCounts::from_updates(updates.as_deref().unwrap_or_default()),
+            };
+            Ok(view)
+        })
+    }
+
+    /// Reads the plan and the events of a command, and the report of its restore, and corrects its states from them.
+    async fn add_outcomes(
+        &self,
+        principal: &Principal,
+        view: &mut CommandView,
+        about: &Provenance,
+    ) -> Result<(), ControlError> {
+        let reader = &*self.services.reader;
+        let operation = operation_view(reader, &self.services, principal, view.record.clone()).await?;
+        view.record = operation.record;
+        let Some(plan) = operation.plan else { return Ok(()) };
+        let restored = report_of(reader, &view.record).await?.map(|report| report.resources);
+        let mut updates =
+            outcomes::updates(&plan, &operation.events, view.state, &restored.unwrap_or_default());
+        let mut left = about.left.clone();
+        if let Some(apply) = restored_apply(&view.record.id)
+            && let Some(apply) = reader.operation(&apply).await?
+            && let Some(report) = report_of(reader, &apply).await?
+            && report.status == RestoreStatus::Incomplete
+        {
+            left.extend(report.resources.into_iter().filter(|resource| !resource.outcome.is_undone()));
+        }
+        if !left.is_empty() && view.record.status == OperationStatus::Succeeded {
+            let message = format!("The {} is incomplete: some resources are left.", view.name);
+            view.record.failure.get_or_insert(Failure::new(ErrorCode::CannotRollBack, message));
+            view.state = CommandState::Failed;
+        }
+        updates.extend(left.into_iter().map(|resource| ResourceUpdate::left(view.name, resource)));
+        if matches!(view.state, CommandState::Failed | CommandState::Canceled) {
+            let parts = outcomes::stack_states(&plan, &updates, view.state);
+            for (stack, state) in &mut view.stacks {
+                *state = parts.get(stack.as_str()).copied().unwrap_or(view.state);
+            }
+        }
+        // As in the state, the objects of a group are only for those who may plan its stack.
+        if !may_see_values(principal, &view.record) {
+            for object in updates.iter_mut().filter(|update| update.address.is_some()) {
+                object.is_listed =
+                    authorise::may(principal, &stack_request(PLAN, &plan.project, &object.stack));
+            }
+        }
+        view.updates = Some(updates);
+        Ok(())
+    }
+
+    /// Whether the principal may see an operation, and it matches a query.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn matches<'a>(
+        &'a self,
+        principal: &'a Principal,
+        query: &'a Query,
+        record: &'a OperationRecord,
+    ) -> BoxFuture<'a, Result<bool, ControlError>> {
+        Box::pin(async move {
+            let Some(stacks) = shown_stacks(principal, record) else { return Ok(false) };
+            let mut state = CommandState::from_record(record);
+            // The record has neither the result of a restore, nor that of a part.
+            let may_differ = || {
+                restored_apply(&record.id).is_some()
+                    || state != CommandState::Success && !follows(principal, record)
+            };
+            if query.mentions("status") && record.status.is_final() && may_differ() {
+                state = self.view(principal, record.clone(), None, false).await?.state;
+            }
+            Ok(query.passes(&SearchedCommand { record, stacks, state }))
         })
     }
 
@@ -333,9 +370,7 @@ impl Operations {
         principal: &Principal,
         id: &OperationId,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let found = self.services.reader.operation(id).await?.filter(|record| follows(principal, record));
-        let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-        check_operation_environment(&*self.services.reader, principal, &record).await?;
+        let record = self.shown_record(principal, id).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
             return Err(ControlError::new(ErrorCode::CommandAlreadyEnded, message));
@@ -351,10 +386,17 @@ impl Operations {
     ) -> Result<Vec<OperationRecord>, ControlError> {
         let project = authorise::project_of(principal, asked.project_id.as_ref())?;
         let query = Self::command_query(principal, asked)?;
-        let open = self.services.reader.open_operations().await?;
-        let mut running: Vec<OperationRecord> =
-            open.into_iter().filter_map(|open| open.record.ok()).collect();
-        running.retain(|record| record.project == project && passes(principal, &query, record));
+        let mut running = Vec::new();
+        for record in
+            self.services.reader.open_operations().await?.into_iter().filter_map(|open| open.record.ok())
+        {
+            if record.project == project
+                && follows(principal, &record)
+                && self.matches(principal, &query, &record).await?
+            {
+                running.push(record);
+            }
+        }
         let selected = SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
         let mut running = selected.among(running).await?;
         if asked.query.is_none() {
@@ -379,115 +421,5 @@ impl Operations {
     /// Parses a query of commands, in which `client:me` means the caller.
     pub fn command_query(principal: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
         Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", principal.actor.as_str()))
-    }
-
-    /// The operations with these ids that exist, newest first.
-    async fn operations_named(&self, ids: Vec<&str>) -> Result<Vec<OperationRecord>, ControlError> {
-        let mut found = Vec::new();
-        for id in BTreeSet::from_iter(ids) {
-            found.extend(self.services.reader.operation(&id.into()).await?);
-        }
-        found.sort_by_key(|record| std::cmp::Reverse(record.started_at));
-        Ok(found)
-    }
-
-    /// The newest of a project's operations that match a predicate.
-    async fn latest(
-        &self,
-        project: &ProjectId,
-        selected: &SelectedOperations<'_>,
-        most: usize,
-        passes: impl Fn(&OperationRecord) -> bool,
-    ) -> Result<Vec<OperationRecord>, ControlError> {
-        let mut found = Vec::new();
-        let mut before = None;
-        while found.len() < most {
-            let batch = self.services.reader.latest_operations(project, before, BATCH).await?;
-            let Some((last, _)) = batch.last() else { break };
-            before = Some(*last);
-            for (number, record) in batch {
-                match record {
-                    Ok(record) => {
-                        if passes(&record) && selected.covers(&record).await? {
-                            found.push(record);
-                        }
-                    }
-                    // A damaged record fails a request for that record, but must not break the list.
-                    Err(error) => tracing::warn!(number, %error, "an operation is not listed"),
-                }
-            }
-        }
-        found.truncate(most);
-        Ok(found)
-    }
-}
-
-/// Whether an operation matches a query and the principal may follow it.
-pub fn passes(principal: &Principal, query: &Query, record: &OperationRecord) -> bool {
-    query.passes(&SearchedCommand(record)) && follows(principal, record)
-}
-
-/// The action and progress of each resource in a plan.
-fn updates(plan: &Plan, events: &[Event], state: CommandState) -> Vec<ResourceUpdate> {
-    let mut of_step: BTreeMap<StepId, Vec<&Event>> = BTreeMap::new();
-    for event in events {
-        if let Some(subject) = &event.subject {
-            of_step.entry(subject.step).or_default().push(event);
-        }
-    }
-    let shown = plan.steps.iter().filter(|step| is_shown(step));
-    shown.map(|step| update(plan, step, of_step.get(&step.id).map_or(&[], Vec::as_slice), state)).collect()
-}
-
-/// Whether a step is listed. No-ops, reads, record updates, cleanups and the delete of a replacement are not.
-fn is_shown(step: &Step) -> bool {
-    !matches!(
-        step.action,
-        Action::NoOp
-            | Action::Read
-            | Action::Record
-            | Action::Cleanup { .. }
-            | Action::Delete { replacing: true }
-    )
-}
-
-/// The progress of one step's resource, from that step's events.
-fn update(plan: &Plan, step: &Step, events: &[&Event], state: CommandState) -> ResourceUpdate {
-    let name = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
-    let last = events.last();
-    let undone = last.is_some_and(|event| event.action == EventAction::Rollback);
-    ResourceUpdate {
-        stack: name.unwrap_or_default().to_owned(),
-        type_name: step.type_name.clone(),
-        label: step.label.to_string(),
-        operation: step.action.name(),
-        state: state_of(last.copied(), state),
-        native_id: events.iter().rev().find_map(|event| event.native_id.clone()),
-        error: last.and_then(|event| match (&event.failure, event.status) {
-            (Some(failure), _) => Some(failure.message.clone()),
-            (None, EventStatus::Skipped) => event.note.clone(),
-            (None, _) => None,
-        }),
-        message: match last {
-            Some(_) if undone => Some("undone".to_owned()),
-            Some(event) if event.status == EventStatus::Waiting => event.note.clone(),
-            _ => None,
-        },
-        attempt: events.iter().filter_map(|event| event.attempt).max(),
-        started_at: events.first().map(|event| event.at),
-        changed_at: last.map(|event| event.at),
-    }
-}
-
-/// The state of a step, from its last event and the state of its command.
-fn state_of(last: Option<&Event>, command: CommandState) -> UpdateState {
-    let canceled = matches!(command, CommandState::Canceling | CommandState::Canceled);
-    match last.map(|event| event.status) {
-        None | Some(EventStatus::Skipped) if canceled => UpdateState::Canceled,
-        None => UpdateState::NotStarted,
-        Some(EventStatus::Started | EventStatus::Waiting) => UpdateState::InProgress,
-        Some(EventStatus::Succeeded) => UpdateState::Success,
-        Some(EventStatus::Failed) => UpdateState::Failed,
-        Some(EventStatus::Skipped) => UpdateState::Rejected,
     }
 }

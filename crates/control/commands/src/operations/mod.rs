@@ -1,16 +1,15 @@
 //! Reading, following and canceling operations.
 
 mod commands;
+mod outcomes;
 mod run_logs;
 
-pub use commands::{
-    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
-    command_name, passes,
-};
+pub use commands::{CancelSelector, CommandList, CommandQuery, CommandView, command_name};
+pub use outcomes::{ChangeCounts, CommandState, ResourceUpdate, UpdateState};
 
 use formwork_access::Authoriser;
 use formwork_access::authorise::Permit;
-use formwork_access::operations::{Intent, access_requests, follows, stacks_of};
+use formwork_access::operations::{Intent, access_requests, follows};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_deploy::approval::{Approvals, ReviewRecord};

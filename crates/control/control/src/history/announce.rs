@@ -1,9 +1,8 @@
 //! The webhook event of an operation that ends.
 
 use formwork_access::operations::{follows, stacks_of};
-use formwork_commands::operations::command_name;
-use formwork_core_model::restore::restored_apply;
-use formwork_core_model::{ErrorCode, Json, OperationStatus};
+use formwork_commands::operations::{CommandState, command_name};
+use formwork_core_model::Json;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_engine::Ending;
 use formwork_platform::work::Event;
@@ -19,10 +18,12 @@ pub(crate) async fn announce_end(
     let project = &ending.plan.project;
     let id = ending.operation;
     let code = ending.failure.map(|failure| failure.code.as_str());
-    let (name, outcome) = match ending.status {
-        OperationStatus::Succeeded => ("stacks.operation.succeeded", "Succeeded"),
-        _ if code == Some(ErrorCode::Canceled.as_str()) => ("stacks.operation.failed", "Canceled"),
-        _ => ("stacks.operation.failed", "Failed"),
+    let Some(mut record) = reader.operation(id).await? else { return Ok(Vec::new()) };
+    record.status = ending.status;
+    record.failure = ending.failure.cloned();
+    let (name, outcome) = match CommandState::from_record(&record) {
+        CommandState::Success => ("stacks.operation.succeeded", "Succeeded"),
+        state => ("stacks.operation.failed", state.as_str()),
     };
     let event =
         Event { project, name, resource_type: "operation", resource_id: id.as_str(), data: &Json::Null };
@@ -30,18 +31,9 @@ pub(crate) async fn announce_end(
     if audience.is_empty() {
         return Ok(Vec::new());
     }
-    let Some(record) = reader.operation(id).await? else { return Ok(Vec::new()) };
     let about = reader.history_of(id, &HistorySubject::About(project).key()).await?;
     let about: Provenance = about.and_then(|body| read_entry(body).ok()).unwrap_or_default();
-    let command = if about.rollback_to.is_some() {
-        "rollback"
-    } else if about.rotates.is_some() {
-        "rotate"
-    } else if restored_apply(id).is_some() {
-        "restore"
-    } else {
-        command_name(&record, &reader.events(id, 0, 1).await?)
-    };
+    let command = command_name(&record, &about, reader.events(id, 0, 1).await?.first());
     let stacks: Vec<&str> = stacks_of(&record).collect();
     let person = about.person.unwrap_or_else(|| record.actor.to_string());
     let data = serde_json::json!({

@@ -8,7 +8,7 @@
 use super::History;
 use super::object_blame::Sought;
 use formwork_access::authorise;
-use formwork_access::operations::{follows, may_see_values};
+use formwork_access::operations::{may_see_values, shown_stacks};
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::state::objects::{entry_of, find_shown_objects, objects_of};
@@ -291,7 +291,7 @@ fn source_of(
     cause: Option<Cause>,
     operations: &mut NamedOperations,
 ) -> Option<PropertySource> {
-    let cause = cause.filter(|cause| follows(principal, &cause.record))?;
+    let cause = cause.filter(|cause| shown_stacks(principal, &cause.record).is_some())?;
     // Reverted drift is a live value, which needs more permission than an applied one.
     let is_hidden = cause.reverts && !may_see_values(principal, &cause.record);
     let before = if is_hidden { None } else { cause.before };

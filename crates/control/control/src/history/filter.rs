@@ -3,13 +3,14 @@
 use super::History;
 use super::objects::ObjectTrail;
 use formwork_access::authorise;
+use formwork_access::operations::shown_stacks;
 use formwork_access::stacks::{LIST, PLAN, stack_request};
-use formwork_commands::operations::{CommandList, CommandQuery};
+use formwork_commands::operations::{CommandList, CommandQuery, Operations};
 use formwork_commands::records::selection::{SelectedOperations, covers_formation};
 use formwork_commands::records::stacks::visible_stacks;
 use formwork_commands::state::objects::find_shown_objects;
 use formwork_commands::state::{ListedRow, find_row};
-use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
+use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, RowId, StackId, Timestamp};
 use formwork_deploy::shared::history::HistorySubject;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
@@ -17,7 +18,7 @@ use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_store_core::{HistoryKey, StoreError};
 use futures_util::future::BoxFuture;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of operations that one query reads.
 const BATCH: usize = 200;
@@ -42,7 +43,7 @@ pub struct HistoryFilter {
 type NumberedOperation = (u64, Result<OperationRecord, StoreError>);
 
 impl History {
-    /// The newest commands of a project that the principal may follow, and that pass a query and a filter.
+    /// The newest commands of a project that the principal may see, and that pass a query and a filter.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query, or a name that is not that of one resource.
@@ -55,7 +56,7 @@ impl History {
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, asked.project_id.as_ref())?;
-            let query = formwork_commands::operations::Operations::command_query(principal, asked)?;
+            let query = Operations::command_query(principal, asked)?;
             let selected =
                 SelectedOperations::load(&*self.services.reader, principal, &project, &query).await?;
             let stack = filter.stack.as_deref();
@@ -77,7 +78,11 @@ impl History {
             let mut before = None;
             let mut is_skipping = filter.before.is_some();
             'pages: loop {
-                let batch = self.batch(&project, &keys, &rows, before).await?;
+                let batch = match query.only("id") {
+                    Some(ids) if keys.is_empty() && before.is_none() => self.named(&project, ids).await?,
+                    Some(_) if keys.is_empty() => break,
+                    _ => self.batch(&project, &keys, &rows, before).await?,
+                };
                 let Some((last, _)) = batch.last() else { break };
                 before = Some(*last);
                 // A damaged record fails a request for that record, but must not break the list.
@@ -85,12 +90,12 @@ impl History {
                     if filter.since.is_some_and(|since| record.started_at < since) || found.len() > limit {
                         break 'pages;
                     }
-                    if let Some(trail) = &mut trail
-                        && !self.changes_objects(&record.id, &rows, trail).await?
-                    {
-                        continue;
-                    }
-                    if !formwork_commands::operations::passes(principal, &query, &record)
+                    // A hidden stack's name must select nothing.
+                    let is_shown = |shown: Vec<&str>| stack.is_none_or(|name| shown.contains(&name));
+                    if !shown_stacks(principal, &record).is_some_and(is_shown)
+                        || !rows.is_empty()
+                            && !self.has_changed(principal, &record, &rows, trail.as_mut()).await?
+                        || !self.operations.matches(principal, &query, &record).await?
                         || !selected.covers(&record).await?
                     {
                         continue;
@@ -109,8 +114,47 @@ impl History {
                     }
                 }
             }
-            self.operations.listed(found, limit).await
+            self.operations.listed(principal, found, limit).await
         })
+    }
+
+    /// The operations of a project that have these ids, newest first. Their numbers are not known.
+    async fn named(
+        &self,
+        project: &ProjectId,
+        ids: Vec<&str>,
+    ) -> Result<Vec<NumberedOperation>, ControlError> {
+        let mut found = Vec::new();
+        for id in BTreeSet::from_iter(ids) {
+            found.extend(self.services.reader.operation(&id.into()).await?);
+        }
+        found.retain(|record| record.project == *project);
+        found.sort_by_key(|record| std::cmp::Reverse(record.started_at));
+        Ok(found.into_iter().map(|record| (0, Ok(record))).collect())
+    }
+
+    /// Whether the next older operation that was to change some rows, or a trail's objects in them, has begun to.
+    async fn has_changed(
+        &self,
+        principal: &Principal,
+        record: &OperationRecord,
+        rows: &[Row],
+        trail: Option<&mut ObjectTrail>,
+    ) -> Result<bool, ControlError> {
+        let updates = self.operations.view(principal, record.clone(), None, false).await?.updates;
+        if let Some(updates) = &updates {
+            let is_own = |id: &RowId| rows.iter().any(|row| row.id == *id);
+            if !updates
+                .iter()
+                .any(|update| update.state.has_begun() && update.row.as_ref().is_some_and(is_own))
+            {
+                return Ok(false);
+            }
+        }
+        match trail {
+            Some(trail) => self.changes_objects(&record.id, rows, &updates.unwrap_or_default(), trail).await,
+            None => Ok(true),
+        }
     }
 
     /// The next operations that have one of the keys, or any without keys. `rows` are those of the keys.

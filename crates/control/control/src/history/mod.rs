@@ -12,7 +12,7 @@ pub(crate) use announce::announce_end;
 pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
-use formwork_access::operations::may_see_values;
+use formwork_access::operations::{follows, may_see_values};
 use formwork_commands::operations::Operations;
 use formwork_commands::start::PlannedForma;
 use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
@@ -43,7 +43,7 @@ impl History {
         Self { services: services.clone(), operations: operations.clone(), pipeline: pipeline.clone() }
     }
 
-    /// The circumstances of an operation that the principal may follow; `None` if they are not recorded. The
+    /// The circumstances of an operation that the principal may see; `None` if they are not recorded. The
     /// variables are left out unless it may see the plan.
     ///
     /// # Errors
@@ -76,6 +76,13 @@ impl History {
                     && !may_see_values(principal, record)
                 {
                     found.variables.clear();
+                    // These may be about the stacks that are hidden from it.
+                    if !follows(principal, record) {
+                        found.report.file = None;
+                        found.rotates = None;
+                        found.changes.clear();
+                        found.object_changes.clear();
+                    }
                 }
                 all.push(found);
             }
@@ -106,7 +113,7 @@ impl History {
     /// The plan of an operation, as it was applied.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not follow the operation; `FORBIDDEN` unless it could have
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see the operation; `FORBIDDEN` unless it could have
     /// planned or started it.
     pub fn plan<'a>(
         &'a self,
@@ -115,7 +122,7 @@ impl History {
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
             let reader = &self.services.reader;
-            let record = self.operations.record(principal, id).await?;
+            let record = self.operations.shown_record(principal, id).await?;
             if !may_see_values(principal, &record) {
                 let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
                 return Err(ControlError::new(ErrorCode::Forbidden, message));

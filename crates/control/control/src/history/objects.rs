@@ -1,6 +1,7 @@
 //! The history of the objects in a group. They have no entries of their own, so the group's plans are read.
 
 use super::History;
+use formwork_commands::operations::ResourceUpdate;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, ObjectAction, OperationId, Path, Plan, Row, RowRef, Step};
 use formwork_deploy::shared::history::{Creation, HistorySubject, read_entry};
@@ -27,13 +28,22 @@ impl ObjectTrail {
     }
 
     /// Takes the next older step, and returns whether it changes one of the objects.
-    fn follow(&mut self, plan: &Plan, step: &Step) -> bool {
+    fn follow(&mut self, plan: &Plan, step: &Step, updates: &[ResourceUpdate]) -> bool {
         let mut objects = plan.object_changes(step, None);
         objects.retain(|object| {
             self.selects(object.address) || object.moved_from.is_some_and(|old| self.selects(old))
         });
         if objects.is_empty() {
             return self.is_affected_with_group(step);
+        }
+        // A run that has ended early may not have reached them.
+        let is_own = |update: &&ResourceUpdate| {
+            update.step == Some(step.id)
+                && update.address.as_deref().is_some_and(|address| self.selects(address))
+        };
+        let own: Vec<_> = updates.iter().filter(is_own).collect();
+        if !own.is_empty() && !own.iter().any(|update| update.state.has_begun()) {
+            return false;
         }
         self.has_begun =
             objects.iter().all(|object| matches!(object.action, ObjectAction::Create | ObjectAction::Adopt));
@@ -83,13 +93,14 @@ impl History {
         &self,
         operation: &OperationId,
         rows: &[Row],
+        updates: &[ResourceUpdate],
         trail: &mut ObjectTrail,
     ) -> Result<bool, ControlError> {
         let Some(plan) = self.services.reader.plan(operation).await? else { return Ok(false) };
         let mut is_changed = false;
         for row in rows {
             for step in self.steps_of(operation, &plan, row).await? {
-                is_changed |= trail.follow(&plan, step);
+                is_changed |= trail.follow(&plan, step, updates);
             }
         }
         Ok(is_changed)

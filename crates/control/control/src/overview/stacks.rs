@@ -3,23 +3,25 @@
 
 use super::{Overview, VisibleStack};
 use formwork_access::authorise;
-use formwork_access::operations::follows;
-use formwork_commands::operations::{CommandState, CommandView};
+use formwork_access::operations::shown_stacks;
+use formwork_commands::operations::CommandState;
 use formwork_commands::records::formations::{FormationRecord, live_formations};
 use formwork_commands::records::stacks::guests::policies_in;
 use formwork_commands::records::stacks::{StackDoc, StackRecord, expiry};
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
+use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::stored_drift;
+use formwork_deploy::shared::history::confirmations::is_confirmed_since;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::{HistoryKey, Page, Record as _, StackFacet, UseFilter};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many of a stack's operations are searched for one that the caller may follow.
+/// How many of a stack's operations are searched for one that the caller may see.
 const MAX_SEARCHED: usize = 100;
 
 /// The most rows that are held at a time, unless one stack has more.
@@ -48,8 +50,21 @@ pub struct StackSummary {
     pub expires_at: Option<Timestamp>,
     /// Whether its changes need an approved review.
     pub requires_approval: bool,
-    /// Its latest operation that the caller may follow.
-    pub last_operation: Option<CommandView>,
+    /// Its latest operation that the caller may see.
+    pub last_operation: Option<LastOperation>,
+}
+
+/// A stack's part in its latest operation.
+#[derive(Clone, Debug)]
+pub struct LastOperation {
+    /// The operation.
+    pub id: OperationId,
+    /// The name of its command.
+    pub command: &'static str,
+    /// The state of the part.
+    pub state: CommandState,
+    /// When the operation began.
+    pub started_at: Timestamp,
 }
 
 /// The stacks and formations to list.
@@ -70,7 +85,7 @@ pub struct StackFilter {
 /// A condition that may need somebody's attention. A stack can have several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StackStatus {
-    /// Its last operation has failed.
+    /// Its part in its last operation has failed, and no apply has found it as declared since.
     Failed,
     /// Its last operation has not ended.
     Running,
@@ -88,25 +103,6 @@ impl StackStatus {
         ("drifted", Self::Drifted),
         ("behind", Self::Behind),
     ];
-
-    /// Whether a last operation gives a stack this status; `None` if that does not depend on operations.
-    fn follows_from(self, last: Option<&OperationRecord>) -> Option<bool> {
-        match self {
-            Self::Failed => {
-                Some(last.is_some_and(|last| CommandState::from_record(last) == CommandState::Failed))
-            }
-            Self::Running => Some(last.is_some_and(|last| !last.status.is_final())),
-            Self::Drifted | Self::Behind => None,
-        }
-    }
-
-    fn applies_to(self, stack: &StackSummary) -> bool {
-        if self == Self::Behind {
-            return !stack.behind.is_empty();
-        }
-        let last = stack.last_operation.as_ref().map(|last| &last.record);
-        self.follows_from(last).unwrap_or_else(|| stack.drifted > Some(0))
-    }
 }
 
 impl Overview {
@@ -148,19 +144,46 @@ impl Overview {
             }
             match filter.status {
                 None => {}
-                Some(status) if status.follows_from(None).is_some() => {
+                Some(StackStatus::Failed) => stacks = self.failed(principal, &project, stacks).await?,
+                Some(StackStatus::Running) => {
                     let last = self.last_operations(principal, &project, &stacks).await?;
-                    stacks.retain(|stack| status.follows_from(last.get(&stack.id)) == Some(true));
+                    stacks.retain(|stack| last.get(&stack.id).is_some_and(|last| !last.status.is_final()));
                 }
                 Some(status) => {
                     let mut all = self.summaries(principal, &project, &stacks).await?;
-                    all.retain(|stack| status.applies_to(stack));
+                    all.retain(|stack| match status {
+                        StackStatus::Behind => !stack.behind.is_empty(),
+                        _ => stack.drifted > Some(0),
+                    });
                     return Ok(page_of(all, limit, offset));
                 }
             }
             let Page { items, total } = page_of(stacks, limit, offset);
             Ok(Page { items: self.summaries(principal, &project, &items).await?, total })
         })
+    }
+
+    /// Those of some stacks that have the status [`StackStatus::Failed`].
+    async fn failed(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stacks: Vec<VisibleStack>,
+    ) -> Result<Vec<VisibleStack>, ControlError> {
+        let mut last = self.last_operations(principal, project, &stacks).await?;
+        last.retain(|_, record| {
+            CommandState::from_record(record) == CommandState::Failed || restored_apply(&record.id).is_some()
+        });
+        let parts = self.parts_in(principal, &stacks, &last).await?;
+        let mut failed = Vec::new();
+        for stack in stacks {
+            if let Some(part) = parts.get(&stack.id).filter(|part| part.state == CommandState::Failed)
+                && !is_confirmed_since(&self.services, project, &stack.name, part.started_at).await?
+            {
+                failed.push(stack);
+            }
+        }
+        Ok(failed)
     }
 
     /// The stacks and formations of an environment.
@@ -188,7 +211,7 @@ impl Overview {
         let required = Requirements::load(&*self.services.reader, project).await?;
         let named = policies_in(&self.services, project).await?;
         let last = self.last_operations(principal, project, stacks).await?;
-        let commands = self.commands_of(&last).await?;
+        let mut parts = self.parts_in(principal, stacks, &last).await?;
         let mut upstreams = Upstreams::new(&self.services, project);
         let mut summaries = Vec::new();
         for batch in self.batches(project, stacks).await? {
@@ -229,7 +252,7 @@ impl Overview {
                     behind,
                     expires_at: expiry.map(|expiry| expiry.at),
                     requires_approval: required.stacks.contains_key(&stack.name),
-                    last_operation: last.get(&stack.id).and_then(|record| commands.get(&record.id)).cloned(),
+                    last_operation: parts.remove(&stack.id),
                     description: record.and_then(|record| record.doc.description),
                 });
             }
@@ -260,7 +283,7 @@ impl Overview {
         Ok(stacks.split_inclusive(ends_batch).collect())
     }
 
-    /// The latest operation on each stack that the caller may follow.
+    /// The latest operation on each stack that the caller may see.
     async fn last_operations(
         &self,
         principal: &Principal,
@@ -272,8 +295,9 @@ impl Overview {
         let newest = self.services.reader.newest_operations(&keys).await?;
         let mut found = BTreeMap::new();
         for (stack, key) in stacks.iter().zip(&keys) {
-            let fits =
-                |record: &OperationRecord| record.stacks.contains(&stack.id) && follows(principal, record);
+            let fits = |record: &OperationRecord| {
+                record.stacks.contains(&stack.id) && shown_stacks(principal, record).is_some()
+            };
             // The latest one is nearly always the answer.
             let mut last = newest.get(key).filter(|record| fits(record)).cloned();
             if last.is_none() {
@@ -285,16 +309,29 @@ impl Overview {
         Ok(found)
     }
 
-    /// The last operations of some stacks, as commands.
-    async fn commands_of(
+    /// The part of each stack in its last operation.
+    async fn parts_in(
         &self,
+        principal: &Principal,
+        stacks: &[VisibleStack],
         last: &BTreeMap<StackId, OperationRecord>,
-    ) -> Result<BTreeMap<OperationId, CommandView>, ControlError> {
+    ) -> Result<BTreeMap<StackId, LastOperation>, ControlError> {
         let distinct: BTreeMap<&OperationId, &OperationRecord> =
             last.values().map(|record| (&record.id, record)).collect();
         let records = distinct.into_values().cloned().collect();
-        let listed = self.operations.listed(records, usize::MAX).await?;
-        Ok(listed.commands.into_iter().map(|command| (command.record.id.clone(), command)).collect())
+        let listed = self.operations.listed(principal, records, usize::MAX).await?.commands;
+        let commands: BTreeMap<_, _> = listed.iter().map(|command| (&command.record.id, command)).collect();
+        let part = |stack: &VisibleStack| {
+            let command = commands.get(&last.get(&stack.id)?.id)?;
+            let part = LastOperation {
+                id: command.record.id.clone(),
+                command: command.name,
+                state: command.stacks.get(&stack.name).copied().unwrap_or(command.state),
+                started_at: command.record.started_at,
+            };
+            Some((stack.id.clone(), part))
+        };
+        Ok(stacks.iter().filter_map(part).collect())
     }
 }
 

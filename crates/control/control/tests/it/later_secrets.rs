@@ -55,7 +55,12 @@ async fn the_message_of_an_old_failure_is_redacted() {
 
     let view = operations.get(&world.admin, &failed).await.unwrap();
     let events = operations.events(&world.admin, &failed, 0, 100).await.unwrap();
-    let listed = operations.commands(&world.admin, &CommandQuery::default(), 10).await.unwrap();
+    let listed = world
+        .control
+        .history
+        .commands(&world.admin, &CommandQuery::default(), &formwork_control::HistoryFilter::default(), 10)
+        .await
+        .unwrap();
     let shown = format!("{:?}{:?}{events:?}{listed:?}", view.record, view.events);
     assert!(!shown.contains(TOKEN) && shown.contains("`(secret)` is not valid"), "{shown}");
 }

@@ -101,6 +101,10 @@ impl Starter {
             assessment.check_no_failure_foreseen()?;
             return Ok(Started { operation: None, shown });
         }
+        // The history keeps the warnings that make a rollback incomplete.
+        if prepared.notes.rollback_to.is_some() {
+            prepared.warnings.clone_from(&shown.warnings);
+        }
         let facts = assessment.facts;
         self.record_unchanged_stacks(caller, &mut prepared).await?;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
@@ -151,6 +155,7 @@ impl Starter {
         if let Some(review) = &mut facts.review {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);
         }
+        let is_incomplete = !provenance::left_resources(&prepared).is_empty();
         let PreparedPlan {
             plan,
             secrets,
@@ -199,6 +204,7 @@ impl Starter {
             decisions: facts.decided_steps,
             elsewhere,
             note: state_edit.map(|edit| edit.command().to_owned()),
+            is_incomplete,
             history,
         })
     }

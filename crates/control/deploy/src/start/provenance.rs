@@ -3,6 +3,9 @@
 use crate::approval::ReviewRecord;
 use crate::prepare::PreparedPlan;
 use crate::shared::history::{Provenance, StartedIn};
+use crate::shared::restore::{RestoreOutcome, RestoredResource};
+use crate::shared::steps::stack_name;
+use formwork_core_model::{Condition, ErrorCode, Path, Row, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 
 /// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
@@ -51,5 +54,32 @@ pub(super) fn provenance(
         rotates: notes.rotates.clone(),
         changes: Provenance::count(&prepared.plan),
         object_changes: Provenance::count_objects(&prepared.plan, &prepared.rows),
+        has_conditions: prepared.plan.steps.iter().any(|step| {
+            step.when != Condition::Always && Provenance::counted_action(&prepared.plan, step).is_some()
+        }),
+        left: left_resources(prepared),
     }
+}
+
+/// The resources that a rollback's warnings name as not returned. Each warning's path is `resources.LABEL`.
+pub(super) fn left_resources(prepared: &PreparedPlan) -> Vec<RestoredResource> {
+    let mut left = Vec::new();
+    for warning in prepared.warnings.iter().filter(|_| prepared.notes.rollback_to.is_some()) {
+        if warning.precise_code != Some(ErrorCode::CannotRollBack) {
+            continue;
+        }
+        let is_named = |row: &&Row| Path::of(["resources", row.label.as_str()]).contains(&warning.path);
+        let row = prepared.rows.iter().filter(|row| !is_target_stack(&row.stack)).find(is_named);
+        left.push(RestoredResource {
+            stack: row.map_or("", |row| stack_name(&prepared.plan, &row.stack)).to_owned(),
+            type_name: row.map(|row| row.type_name.to_string()).unwrap_or_default(),
+            label: row.map(|row| row.label.to_string()).unwrap_or_default(),
+            outcome: RestoreOutcome::NotRestored,
+            reason: Some(warning.message.clone()),
+            not_checked: Vec::new(),
+            lasting_effect: false,
+            keeps_data: false,
+        });
+    }
+    left
 }

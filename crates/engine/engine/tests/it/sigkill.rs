@@ -278,6 +278,7 @@ impl Host {
             decisions: BTreeMap::new(),
             elsewhere: BTreeMap::new(),
             note: None,
+            is_incomplete: false,
             history: Vec::new(),
             minted,
             objects: Vec::new(),

@@ -54,6 +54,7 @@ pub fn operation(id: &str, stacks: &[&str]) -> OperationRecord {
         started_at: NOON,
         updated_at: NOON,
         finished_at: None,
+        is_incomplete: false,
         failure: None,
     }
 }

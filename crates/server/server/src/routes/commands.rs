@@ -1,5 +1,6 @@
 //! `/commands/…`: list commands, show their progress and cancel them. A command is an operation such as an apply.
 
+use super::history::provenance;
 use super::{BodyReader, Id, RouteResult, json};
 use crate::app::App;
 use crate::caller::Caller;
@@ -13,7 +14,9 @@ use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
-use formwork_control::{CancelSelector, CommandQuery, CommandView, HistoryFilter, Principal};
+use formwork_control::{
+    CancelSelector, ChangeCounts, CommandQuery, CommandView, HistoryFilter, Principal, Provenance,
+};
 use formwork_core_model::ProjectId;
 
 const PROJECT: Parameter = Parameter {
@@ -107,12 +110,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         most if most <= MOST => most,
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
-    // Only the history can filter by time, stack or resource.
-    let found = if FILTERS.iter().any(|parameter| query.text(parameter.name).is_some()) {
-        app.control.history.commands(&principal, &asked, &filter(&query)?, most).await?
-    } else {
-        app.control.operations.commands(&principal, &asked, most).await?
-    };
+    let found = app.control.history.commands(&principal, &asked, &filter(&query)?, most).await?;
     statuses(&app, &principal, &found.commands, found.more).await
 }
 
@@ -142,7 +140,11 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
     for (at, (command, about)) in found.iter().zip(provenances).enumerate() {
         let mut details = wire::CommandDetails::default();
         details.state_edit = command.state_edit.map(str::to_owned);
-        details.provenance = about.map(super::history::provenance);
+        details.name = Some(command.name.to_owned());
+        let states = command.stacks.iter().map(|(stack, state)| (stack.clone(), state.as_str().to_owned()));
+        details.stack_states = states.collect();
+        let ChangeCounts { resources: changes, objects: object_changes } = command.changes.clone();
+        details.provenance = about.map(|about| provenance(Provenance { changes, object_changes, ..about }));
         crate::plan_views::merge(&mut answer["Commands"][at], &details);
     }
     json(StatusCode::OK, &answer)

@@ -165,9 +165,9 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view.requires_approval = stack.requires_approval;
     view.last_operation = stack.last_operation.map(|last| {
         let mut view = wire::LastOperation::default();
-        view.id = last.record.id.to_string();
-        view.started_at = last.record.started_at.into();
-        last.state_edit.unwrap_or(last.command()).clone_into(&mut view.command);
+        view.id = last.id.to_string();
+        view.started_at = last.started_at.into();
+        last.command.clone_into(&mut view.command);
         last.state.as_str().clone_into(&mut view.state);
         view
     });

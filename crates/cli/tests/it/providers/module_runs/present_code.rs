@@ -118,7 +118,12 @@ output "copy" { value = terraform_data.copy.output }
         "resource \"terraform_data\" \"f\" {\n  provisioner \"local-exec\" { command = \"false\" }\n}\n";
     root.write("infra/failing.tf", failing);
     root.run(1, "apply --yes", None);
-    assert!(root.run(0, "state list", None).contains("the last run of `root` did not finish"));
+    let listed = root.run(0, "state list", None);
+    assert!(listed.contains("the last run of `root` did not finish"), "{listed}");
+    assert!(listed.contains("root/terraform_data.f"), "{listed}");
+    let status = root.run(0, "command status", None);
+    let object = status.lines().find(|line| line.contains("root/terraform_data.f"));
+    assert!(object.is_some_and(|line| line.starts_with("create") && line.contains("Failed")), "{status}");
 }
 
 #[test]

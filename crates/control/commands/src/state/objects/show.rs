@@ -33,7 +33,7 @@ impl State {
         listed: &mut ListedRow,
     ) -> Result<(), ControlError> {
         let (stack, row) = &*listed;
-        let applies = row.is_unready()
+        let applies = row.failure.is_some()
             && self.services.catalog.is_group(&row.type_name)
             && authorise::may(principal, &stack_request(PLAN, project, stack));
         if !applies {

@@ -1,8 +1,8 @@
 //! Who sees the objects of a call, and how they are named.
 
 use super::{BUCKET, Server};
-use formwork_control::{BlameQuery, CommandQuery, HistoryFilter, ResourceFilter};
-use formwork_core_model::ErrorCode;
+use formwork_control::{BlameQuery, CommandQuery, HistoryFilter, Proposal, ResourceFilter, Submission};
+use formwork_core_model::{ErrorCode, Json};
 use formwork_model::module_call::MODULE_TYPE;
 use serde_json::json;
 
@@ -35,4 +35,29 @@ async fn an_address_needs_its_call_only_if_several_have_it() {
     server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
     let error = state.entries(&server.admin, None, None, Some(BUCKET)).await.unwrap_err();
     assert!(error.message.contains("`a/a/cloud_bucket.this`, `b/b/cloud_bucket.this`"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_review_counts_the_objects_of_a_call() {
+    let server = Server::allowing(MODULE_TYPE, &["*"]).await;
+    let proposal = Proposal::Apply(server.request(("a", "other")));
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+
+    let review = server.control.reviews.submit(&server.admin, submission, |_| Json::Null).await.unwrap();
+
+    assert_eq!(json!(review.changes), json!({ "replace": 1, "update": 1 }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_status_lists_objects_only_for_those_who_may_plan_their_stack() {
+    let server = Server::allowing(MODULE_TYPE, &["*"]).await;
+    let control = &server.control;
+    let denied = json!({ "effect": "Deny", "action": ["stacks:PlanStack", "stacks:ApplyStack"] });
+    let reader = server.developer_with(&[denied]);
+    let id = control.overview.stacks(&server.admin, None).await.unwrap().remove(0).last_operation.unwrap().id;
+    for (principal, expected) in [(&server.admin, vec![BUCKET]), (&reader, Vec::new())] {
+        let updates = control.operations.command(principal, &id).await.unwrap().updates.unwrap();
+        let listed = updates.iter().filter(|update| update.is_listed);
+        assert_eq!(listed.filter_map(|update| update.address.as_deref()).collect::<Vec<_>>(), expected);
+    }
 }

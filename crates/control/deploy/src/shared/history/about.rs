@@ -1,8 +1,9 @@
 //! Who started an operation, from where, and why.
 
 use super::{HistorySubject, read_entry};
+use crate::shared::restore::RestoredResource;
 use formwork_core_model::{
-    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, Plan, PlanHash, ProjectId, Row,
+    Action, EditRole, Json, ObjectAction, OperationId, OperationKind, Plan, PlanHash, ProjectId, Row, Step,
     is_target_stack,
 };
 use formwork_identity::{ClientReport, Principal};
@@ -52,6 +53,12 @@ pub struct Provenance {
     /// The same for the objects of groups.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub object_changes: BTreeMap<String, usize>,
+    /// Whether some of those changes are made only if the run finds that they are needed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_conditions: bool,
+    /// The resources that a rollback cannot return.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<RestoredResource>,
 }
 
 /// The project and the environment that a command has selected.
@@ -77,14 +84,19 @@ impl Provenance {
 
     /// The number of changes of resources in a plan, by action.
     pub fn count(plan: &Plan) -> BTreeMap<String, usize> {
-        let steps = plan.steps.iter().filter(|step| !is_target_stack(&step.stack));
-        count_by_name(steps.filter_map(|step| match (&step.action, plan.own_action(step)?) {
+        Self::count_by_name(plan.steps.iter().filter_map(|step| Self::counted_action(plan, step)))
+    }
+
+    /// The action under which a step is counted, if any.
+    pub fn counted_action(plan: &Plan, step: &Step) -> Option<ObjectAction> {
+        match (&step.action, plan.own_action(step)?) {
+            _ if is_target_stack(&step.stack) => None,
             // These steps are part of another change.
             (Action::Cleanup { .. } | Action::Edit { role: EditRole::Gives | EditRole::Leaves }, _) => None,
             // A state edit counts as it does for a whole resource.
             (Action::Edit { .. }, _) if plan.kind == OperationKind::Delete => Some(ObjectAction::Forget),
             (_, action) => Some(action),
-        }))
+        }
     }
 
     /// The number of changes inside groups, by action.
@@ -101,7 +113,30 @@ impl Provenance {
             let changes = plan.object_changes(step, row.and_then(|row| Some(&row.current.as_ref()?.echo)));
             actions.extend(changes.iter().filter(|change| change.is_inner()).map(|change| change.action));
         }
-        count_by_name(actions)
+        Self::count_by_name(actions)
+    }
+
+    /// Counts the actions that change an object.
+    pub fn count_by_name(actions: impl IntoIterator<Item = ObjectAction>) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for name in actions.into_iter().filter_map(Self::action_name) {
+            *counts.entry(name.to_owned()).or_insert(0) += 1;
+        }
+        counts
+    }
+
+    /// The name that the history has for an action; `None` if it changes no object.
+    pub fn action_name(action: ObjectAction) -> Option<&'static str> {
+        match action {
+            ObjectAction::Create => Some("create"),
+            ObjectAction::Adopt => Some("adopt"),
+            ObjectAction::Update => Some("update"),
+            ObjectAction::Move => Some("rename"),
+            ObjectAction::Replace => Some("replace"),
+            ObjectAction::Delete => Some("delete"),
+            ObjectAction::Forget => Some("forget"),
+            _ => None,
+        }
     }
 }
 
@@ -111,23 +146,4 @@ pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Opt
     let names = owner.as_ref().map(StoredObject::names).unwrap_or_default();
     let name = if principal.via.is_job { names.actor() } else { names.username };
     Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
-}
-
-/// Counts the actions that change an object, under the names that the history has for them.
-fn count_by_name(actions: impl IntoIterator<Item = ObjectAction>) -> BTreeMap<String, usize> {
-    let mut counts = BTreeMap::new();
-    for action in actions {
-        let action = match action {
-            ObjectAction::Create => "create",
-            ObjectAction::Adopt => "adopt",
-            ObjectAction::Update => "update",
-            ObjectAction::Move => "rename",
-            ObjectAction::Replace => "replace",
-            ObjectAction::Delete => "delete",
-            ObjectAction::Forget => "forget",
-            _ => continue,
-        };
-        *counts.entry(action.to_owned()).or_insert(0) += 1;
-    }
-    counts
 }

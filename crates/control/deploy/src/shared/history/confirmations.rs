@@ -3,7 +3,7 @@
 //! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
 //! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
 
-use formwork_core_model::{ProjectId, RowId, StackId, TARGET_STACK};
+use formwork_core_model::{ProjectId, RowId, StackId, TARGET_STACK, Timestamp};
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::to_replace;
 use formwork_services::services::Services;
@@ -151,6 +151,20 @@ pub async fn later_confirmation(
         }
     }
     Ok(None)
+}
+
+/// Whether an apply has found all resources of a stack as declared since some time.
+///
+/// # Errors
+/// The store fails.
+pub async fn is_confirmed_since(
+    services: &Services,
+    project: &ProjectId,
+    name: &str,
+    since: Timestamp,
+) -> Result<bool, ControlError> {
+    let doc = confirmations_of(services, project, name).await?;
+    Ok(doc.is_some_and(|doc| doc.all_rows > u64::try_from(since.0).unwrap_or(0)))
 }
 
 async fn confirmations_of(

@@ -109,6 +109,13 @@ pub enum RestoreOutcome {
     NotChecked,
 }
 
+impl RestoreOutcome {
+    /// Whether nothing remains of the apply's change.
+    pub fn is_undone(self) -> bool {
+        matches!(self, Self::Restored | Self::Deleted | Self::Released)
+    }
+}
+
 /// The stored form of a report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ReportDoc {
@@ -220,10 +227,7 @@ pub async fn report_of(
     let resources: Vec<RestoredResource> =
         completed.unwrap_or_else(|| entries.into_iter().map(|entry| entry.resource).collect());
     let is_complete = resources.iter().all(|resource| {
-        matches!(
-            resource.outcome,
-            RestoreOutcome::Restored | RestoreOutcome::Deleted | RestoreOutcome::Released
-        ) || resource.outcome == RestoreOutcome::Kept && resource.keeps_data
+        resource.outcome.is_undone() || resource.outcome == RestoreOutcome::Kept && resource.keeps_data
     });
     let status = if is_complete { RestoreStatus::Restored } else { RestoreStatus::Incomplete };
     Ok(Some(RestoreReport { status, operation_id, reason: None, resources, baseline }))

@@ -134,6 +134,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         decisions: std::collections::BTreeMap::new(),
         elsewhere: std::collections::BTreeMap::new(),
         note: None,
+        is_incomplete: false,
         history: Vec::new(),
     }
 }

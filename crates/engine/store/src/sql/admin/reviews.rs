@@ -62,8 +62,7 @@ impl SqlTables<'_> {
         if !operation.status.is_final() {
             return Ok(());
         }
-        let code = operation.failure.map(|failure| failure.code);
-        review.doc["pruned_operation"] = json!(OperationEnd { status: operation.status, code });
+        review.doc["pruned_operation"] = json!(OperationEnd::from(operation));
         self.rewrite_review(review)
     }
 

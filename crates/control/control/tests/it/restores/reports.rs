@@ -1,0 +1,422 @@
+//! Every report of an operation agrees with the provider's own log, after failures, cancels and undos.
+
+use super::{Bench, THING, resource, things};
+use crate::effects::allow;
+use crate::generators::rollback_to;
+use crate::world::{World, forma};
+use formwork_control::{
+    ApplyForma, AuditFilter, AuditKind, CommandQuery, CommandState, CommandView, HistoryFilter, Principal,
+    RequestOptions, RollBack, StackFilter, StackStatus, UpdateState,
+};
+use formwork_core_model::restore::restore_id;
+use formwork_core_model::{ErrorCode, Json, OnFailure, OperationErrorCode, OperationId};
+use formwork_forma_model::{Forma, wire};
+use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const STACKS: [&str; 3] = ["a", "b", "c"];
+/// Each label begins with its stack, and is followed by the resource whose name it uses.
+const LABELS: [(&str, Option<&str>); 8] = [
+    ("a0", None),
+    ("a1", Some("a0")),
+    ("a2", None),
+    ("b0", None),
+    ("b1", Some("a0")),
+    ("b2", Some("b0")),
+    ("c0", None),
+    ("c1", Some("c0")),
+];
+const WRITES: [Operation; 3] = [Operation::Create, Operation::Update, Operation::Delete];
+
+/// A write that the provider has received.
+#[derive(Debug)]
+struct Write {
+    label: String,
+    is_refused: bool,
+}
+
+/// The provider's view of one command and its undo.
+#[derive(Debug)]
+struct Truth {
+    writes: Vec<Write>,
+    before: Vec<Json>,
+    after: Vec<Json>,
+}
+
+impl Truth {
+    fn has_write(&self, label: &str, is_refused: bool) -> bool {
+        self.writes.iter().any(|write| write.label == label && write.is_refused == is_refused)
+    }
+
+    fn has_call(&self, label: &str) -> bool {
+        self.writes.iter().any(|write| write.label == label)
+    }
+
+    fn is_changed(&self, label: &str) -> bool {
+        objects_of(&self.before, label) != objects_of(&self.after, label)
+    }
+
+    /// Whether a resource has an object that is new, or has new properties.
+    fn is_written(&self, label: &str) -> bool {
+        objects_of(&self.after, label).into_iter().any(|object| !self.before.contains(object))
+    }
+}
+
+fn objects_of<'a>(objects: &'a [Json], label: &str) -> Vec<&'a Json> {
+    objects.iter().filter(|object| object["name"].as_str().unwrap().starts_with(label)).collect()
+}
+
+/// A project that is edited at random.
+struct Project {
+    bench: Bench,
+    random: u64,
+    /// The name and the value of each declared resource.
+    declared: BTreeMap<&'static str, (String, String)>,
+    /// Whether each scripted answer is a refusal. An answer stays until a call takes it.
+    script: BTreeMap<(String, String), VecDeque<bool>>,
+    succeeded: Vec<OperationId>,
+}
+
+impl Project {
+    fn below(&mut self, limit: usize) -> usize {
+        self.random =
+            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(self.random >> 33).unwrap() % limit
+    }
+
+    /// Creates, updates, replaces and removes some resources. The first of each stack stays.
+    fn edit(&mut self, round: usize) {
+        for (label, _) in LABELS {
+            let first = (format!("{label}-{round}"), round.to_string());
+            let choice = self.below(8);
+            let (name, value) = self.declared.entry(label).or_insert_with(|| first.clone());
+            match choice {
+                0 | 1 => *value = first.1,
+                2 => *name = first.0,
+                3 if !label.ends_with('0') => drop(self.declared.remove(label)),
+                _ => {}
+            }
+        }
+    }
+
+    fn script(&mut self, how: &How) {
+        let label = LABELS[self.below(LABELS.len())].0;
+        for operation in WRITES {
+            let answers = self.script.entry((format!("{operation:?}"), label.to_owned())).or_default();
+            if answers.is_empty() {
+                answers.push_back(matches!(how, How::Refuse(..)));
+                self.bench.world.provider.next(operation, label, how.clone());
+            }
+        }
+    }
+
+    /// The request of `apply --all`, with a file for each stack.
+    fn request(&self) -> ApplyForma {
+        let file = |stack: &str| {
+            let mut declared = forma(stack, 0);
+            for (label, used) in LABELS.into_iter().filter(|(label, _)| label.starts_with(stack)) {
+                let Some((name, value)) = self.declared.get(label) else { continue };
+                let uses = used.map_or(json!("nothing"), |used| {
+                    json!({ "$res": true, "$label": used, "$type": THING, "$stack": used[..1], "$property": "name" })
+                });
+                let thing = resource(stack, label, &json!({ "name": name, "value": value, "uses": uses }));
+                declared["Resources"].as_array_mut().unwrap().push(thing);
+            }
+            (
+                format!("{stack}.pkl"),
+                wire::from_json(declared, &self.bench.world.project).unwrap(),
+                Vec::new(),
+            )
+        };
+        World::reconciling(Forma::merge(STACKS.into_iter().map(file).collect()).unwrap())
+    }
+
+    /// Starts an apply or a rollback. Returns its operation, unless it is refused or has nothing to do.
+    async fn start(&mut self) -> Option<OperationId> {
+        let choice = self.below(7);
+        let earlier = self.below(self.succeeded.len().max(1));
+        let World { control, admin, .. } = &self.bench.world;
+        if let Some(to) = self.succeeded.get(earlier).filter(|_| choice == 0) {
+            let request = RollBack { stack: "c".to_owned(), ..rollback_to(to.clone()) };
+            return control.formae.roll_back(admin, &request).await.ok()?.operation;
+        }
+        let request = ApplyForma {
+            on_failure: if choice == 1 { OnFailure::RollBack } else { OnFailure::Continue },
+            options: RequestOptions {
+                restores: matches!(choice, 2 | 3),
+                force: true,
+                ..RequestOptions::default()
+            },
+            ..self.request()
+        };
+        control.formae.apply(admin, request).await.ok()?.operation
+    }
+
+    /// Runs one command with its faults, to the end of its restore.
+    async fn run(&mut self) -> Option<(OperationId, Truth)> {
+        let fault = self.below(4);
+        match fault {
+            0 => self.script(&How::Slow(Duration::from_secs(5))),
+            1 | 2 => self.script(&How::Refuse(OperationErrorCode::InvalidRequest, "no".to_owned())),
+            _ => {}
+        }
+        let provider = self.bench.world.provider.clone();
+        let earlier_calls = provider.received().len();
+        let before = provider.objects().into_values().collect();
+        let id = self.start().await?;
+        let World { control, admin, .. } = &self.bench.world;
+        if fault == 0 {
+            sleep(Duration::from_secs(1)).await;
+            control.operations.cancel(admin, &id, false).await.unwrap();
+        }
+        control.operations.wait(&id).await.unwrap();
+        if control.instance.restore_report(&id).await.unwrap().is_some() {
+            self.bench.report(&id).await;
+        }
+        let mut writes = Vec::new();
+        for call in provider.received().into_iter().skip(earlier_calls) {
+            if WRITES.contains(&call.operation) {
+                let answers = self.script.get_mut(&(format!("{:?}", call.operation), call.label.clone()));
+                let is_refused = answers.and_then(VecDeque::pop_front).unwrap_or(false);
+                writes.push(Write { label: call.label, is_refused });
+            }
+        }
+        Some((id, Truth { writes, before, after: provider.objects().into_values().collect() }))
+    }
+
+    /// Whether the objects of a stack are as declared. One that was replaced may remain.
+    fn is_as_declared(&self, stack: &str, objects: &[Json]) -> bool {
+        LABELS.into_iter().filter(|(label, _)| label.starts_with(stack)).all(|(label, _)| {
+            let own = objects_of(objects, label);
+            self.declared.get(label).is_none_or(|(name, value)| {
+                own.iter().any(|object| object["name"] == *name && object["value"] == *value)
+            })
+        })
+    }
+}
+
+impl Bench {
+    async fn status(&self, caller: &Principal, id: &OperationId) -> Option<CommandView> {
+        self.world.control.operations.command(caller, id).await.ok()
+    }
+
+    async fn history(&self, caller: &Principal, query: &str, filter: HistoryFilter) -> Vec<CommandView> {
+        let asked =
+            CommandQuery { project_id: None, query: Some(query.to_owned()).filter(|text| !text.is_empty()) };
+        let found = self.world.control.history.commands(caller, &asked, &filter, 50).await;
+        found.map(|list| list.commands).unwrap_or_default()
+    }
+
+    async fn failed_stacks(&self) -> Vec<String> {
+        let filter = StackFilter { status: Some(StackStatus::Failed), ..StackFilter::default() };
+        let page = self.world.control.overview.stack_page(&self.world.admin, &filter, 10, 0).await.unwrap();
+        page.items.into_iter().map(|stack| stack.name).collect()
+    }
+}
+
+/// The states that a command lists for a resource.
+fn states(command: &CommandView, label: &str) -> BTreeSet<UpdateState> {
+    let updates = command.updates.iter().flatten();
+    updates.filter(|update| update.is_listed && update.label == label).map(|update| update.state).collect()
+}
+
+/// The listed states and the counts agree with the provider's log.
+fn check_resources(command: &CommandView, restore: Option<&CommandView>, truth: &Truth, context: &str) {
+    use UpdateState::{Failed, Success, Undone};
+    for (label, _) in LABELS {
+        let own = states(command, label);
+        let mut updates = command.updates.iter().flatten().filter(|update| update.label == label);
+        let is_state_only = updates.any(|update| matches!(update.operation, "forget" | "record"));
+        let context = format!("`{label}` in {context}");
+        if own.contains(&Success) || own.contains(&Undone) {
+            assert!(truth.has_write(label, false) || is_state_only, "nothing was written: {context}");
+        } else {
+            assert!(!truth.is_changed(label), "a change is not listed: {context}");
+        }
+        if own.contains(&Undone) && !own.contains(&Success) {
+            assert!(!truth.is_changed(label), "it was not undone: {context}");
+        }
+        if own.contains(&Failed) {
+            assert!(truth.has_write(label, true), "no call has failed: {context}");
+        } else if truth.has_write(label, true) {
+            let mut updates = command.updates.iter().flatten().filter(|update| update.label == label);
+            let has_failed_undo = updates.any(|update| update.message.is_some())
+                || restore.is_some_and(|restore| states(restore, label).contains(&Failed));
+            assert!(has_failed_undo, "a failure is not listed: {context}");
+        }
+    }
+    let counted: usize = ["create", "update", "replace"]
+        .iter()
+        .filter_map(|action| command.changes.resources.get(*action))
+        .sum();
+    let written = LABELS.iter().filter(|(label, _)| truth.is_written(label)).count();
+    assert_eq!(counted, written, "the counts of {context}");
+}
+
+/// The history, its filters and the overview agree with the status of the newest command.
+async fn check_lists(bench: &Bench, command: &CommandView, context: &str) {
+    let admin = &bench.world.admin;
+    let query = format!("status:{}", command.state.as_str());
+    let listed = bench.history(admin, &query, HistoryFilter::default()).await.remove(0);
+    let facts = |view: &CommandView| (view.record.id.clone(), view.stacks.clone(), view.changes.clone());
+    assert_eq!(facts(&listed), facts(command), "the history of {context}");
+
+    let failed = bench.failed_stacks().await;
+    for stack in bench.world.control.overview.stacks(admin, None).await.unwrap() {
+        let Some(state) = command.stacks.get(&stack.name) else { continue };
+        let last = stack.last_operation.unwrap();
+        assert_eq!((last.command, last.state), (command.name, *state), "the overview of {context}");
+        assert_eq!(
+            failed.contains(&stack.name),
+            *state == CommandState::Failed,
+            "`{}` in {context}",
+            stack.name
+        );
+    }
+}
+
+/// A reader of the stack `b` sees its part, and nothing else.
+async fn check_part(bench: &Bench, command: &CommandView, context: &str) {
+    let reader = bench.world.caller("reader", &[allow("stacks:ListStacks", "stack:b")]);
+    let Some(part) = bench.status(&reader, &command.record.id).await else {
+        assert!(!command.stacks.contains_key("b"), "it is hidden: {context}");
+        return;
+    };
+    assert_eq!(Vec::from_iter(&part.stacks), [(&"b".to_owned(), &command.stacks["b"])], "{context}");
+    for (label, _) in LABELS {
+        let expected = if label.starts_with('b') { states(command, label) } else { BTreeSet::new() };
+        assert_eq!(states(&part, label), expected, "`{label}` in the part of {context}");
+    }
+    let hidden = HistoryFilter { stack: Some("a".to_owned()), ..HistoryFilter::default() };
+    assert!(bench.history(&reader, "", hidden).await.is_empty(), "{context}");
+    assert!(bench.history(&reader, "stack:a", HistoryFilter::default()).await.is_empty(), "{context}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_report_agrees_with_the_log_of_the_provider() {
+    let mut seen = BTreeSet::new();
+    let seeds = std::env::var("OUTCOME_SEEDS").map_or(12, |count| count.parse().unwrap());
+    for seed in 0..seeds {
+        let mut project = Project {
+            bench: Bench::new().await,
+            random: seed,
+            declared: BTreeMap::new(),
+            script: BTreeMap::new(),
+            succeeded: Vec::new(),
+        };
+        for round in 0..10 {
+            project.edit(round);
+            let Some((id, truth)) = Box::pin(project.run()).await else { continue };
+            let bench = &project.bench;
+            let admin = &bench.world.admin;
+            let command = bench.status(admin, &id).await.unwrap();
+            let restore = bench.status(admin, &restore_id(&id)).await;
+            let context = format!("seed {seed}, round {round}: {command:?}\n{restore:?}\n{truth:?}");
+
+            check_resources(&command, restore.as_ref(), &truth, &context);
+            for (stack, state) in &command.stacks {
+                let has_refusal =
+                    truth.writes.iter().any(|write| write.is_refused && write.label.starts_with(stack));
+                match state {
+                    CommandState::Failed => assert!(has_refusal, "`{stack}` has not failed: {context}"),
+                    CommandState::Success if command.name == "apply" => {
+                        assert!(
+                            project.is_as_declared(stack, &truth.after),
+                            "`{stack}` is not finished: {context}"
+                        );
+                    }
+                    _ => {}
+                }
+                seen.insert(format!("{} {state:?}", command.name));
+            }
+            for (label, _) in LABELS {
+                let filter = HistoryFilter { resource: Some(label.to_owned()), ..HistoryFilter::default() };
+                let is_listed = bench.history(admin, "", filter).await.iter().any(|own| own.record.id == id);
+                let mut updates = command.updates.iter().flatten().filter(|update| update.label == label);
+                if !updates.any(|update| matches!(update.operation, "forget" | "record")) {
+                    assert_eq!(is_listed, truth.has_call(label), "the history of `{label}` in {context}");
+                }
+                seen.extend(states(&command, label).iter().map(|state| format!("{state:?}")));
+            }
+            if let Some(restore) = &restore {
+                let is_back = LABELS.iter().all(|(label, _)| !truth.is_changed(label));
+                assert!(is_back || restore.state == CommandState::Failed, "an incomplete restore: {context}");
+                seen.insert(format!("{} {:?}", restore.name, restore.state));
+            }
+            Box::pin(check_lists(bench, restore.as_ref().unwrap_or(&command), &context)).await;
+            Box::pin(check_part(bench, &command, &context)).await;
+            if command.state == CommandState::Success && command.stacks.contains_key("c") {
+                project.succeeded.push(id);
+            }
+        }
+    }
+    let stacks = [
+        "apply Failed",
+        "apply Skipped",
+        "apply Canceled",
+        "rollback Success",
+        "restore Success",
+        "restore Failed",
+    ];
+    for expected in stacks.into_iter().chain(["Undone", "Rejected", "Canceled", "NotStarted"]) {
+        assert!(seen.contains(expected), "no run has `{expected}`: {seen:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_stack_recovers_with_an_apply_that_finds_it_as_declared() {
+    let bench = Bench::with(things("a=1")).await;
+    let World { control, admin, .. } = &bench.world;
+    bench.refuse(Operation::Update, "a");
+    let applied = control.formae.apply(admin, bench.world.request(things("a=2"))).await.unwrap();
+    control.operations.wait(&applied.operation.unwrap()).await.unwrap();
+    assert_eq!(bench.failed_stacks().await, ["app"]);
+
+    sleep(Duration::from_secs(1)).await;
+    bench.world.apply(things("a=1")).await.unwrap();
+
+    assert!(bench.failed_stacks().await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_part_of_an_operation_gives_neither_its_plan_nor_its_events_nor_the_right_to_cancel() {
+    let bench = Bench::new().await;
+    let World { control, admin, provider, .. } = &bench.world;
+    provider.next(Operation::Create, "a", How::Slow(Duration::from_secs(5)));
+    let id = bench.start(things("a=1 other/b=1")).await;
+    let owner = bench.world.caller("owner", &[allow("stacks:*", "stack:app")]);
+
+    assert_eq!(Vec::from_iter(bench.status(&owner, &id).await.unwrap().stacks.into_keys()), ["app"]);
+    assert_eq!(control.history.plan(&owner, &id).await.unwrap_err().code, ErrorCode::Forbidden);
+    assert!(control.operations.events(&owner, &id, 0, 10).await.is_err());
+    assert!(control.operations.cancel(&owner, &id, false).await.is_err());
+
+    control.operations.cancel(admin, &id, false).await.unwrap();
+    let cancels = AuditFilter {
+        kind: Some(AuditKind::Cancel),
+        stack: Some("app".to_owned()),
+        ..AuditFilter::default()
+    };
+    assert_eq!(control.audit_log.events(admin, None, &cancels, 10).await.unwrap().items.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reads_of_the_history_and_the_overview_do_not_grow_with_the_operations() {
+    let mut costs = Vec::new();
+    for operations in [210, 420] {
+        let bench = Bench::new().await;
+        let World { control, admin, .. } = &bench.world;
+        for version in 0..operations {
+            bench.world.apply(things(&format!("a={version}"))).await.unwrap();
+        }
+        let before = bench.store.reads();
+        assert_eq!(bench.history(admin, "", HistoryFilter::default()).await.len(), 50);
+        assert_eq!(control.overview.stacks(admin, None).await.unwrap().len(), 1);
+        costs.push(bench.store.reads() - before);
+    }
+    assert_eq!(costs[0], costs[1]);
+}
