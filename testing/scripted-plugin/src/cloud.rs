@@ -55,6 +55,10 @@ pub struct Cloud {
     pub on_scope: Option<ScopeHook>,
     /// The finder of contents. Without one, the plugin says nothing about them.
     pub contents: Option<ContentsHook>,
+    /// The property that names a file to upload. A write reads that, or the private copy that it is given.
+    pub upload_property: Option<&'static str>,
+    /// The contents that were uploaded, in order.
+    pub uploaded: Vec<String>,
     /// How discovery labels objects.
     pub labels: LabelConfig,
     /// The objects that discovery skips.
@@ -62,6 +66,16 @@ pub struct Cloud {
 }
 
 impl Cloud {
+    /// Uploads the file of a write, if it has one. Returns the properties without the path of its copy.
+    pub(crate) fn upload(&mut self, mut properties: Json) -> Json {
+        let Some(property) = self.upload_property else { return properties };
+        let copies = properties.as_object_mut().and_then(|members| members.shift_remove("$copies"));
+        if let Some(path) = copies.as_ref().unwrap_or(&properties)[property].as_str() {
+            self.uploaded.push(std::fs::read_to_string(path).unwrap_or_default());
+        }
+        properties
+    }
+
     /// Lists the objects of a type whose properties equal the list parameters. A page token is the next page's first id.
     pub(crate) fn list(&mut self, request: &ListRequest) -> Result<ListResult, PluginError> {
         self.calls += 1;

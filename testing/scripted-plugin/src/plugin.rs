@@ -302,7 +302,7 @@ impl ResourcePlugin for ScriptedPlugin {
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let properties = request.properties.expose().clone();
-        let sent = properties.clone();
+        let sent = self.cloud().upload(properties.clone());
         self.write(Operation::Create, context, properties, Json::Null, &request.target_config, |state| {
             state.created += 1;
             let named = self.cloud().id_property.and_then(|name| sent[name].as_str());
@@ -351,7 +351,7 @@ impl ResourcePlugin for ScriptedPlugin {
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let properties = request.desired_properties.expose().clone();
-        let sent = properties.clone();
+        let sent = self.cloud().upload(properties.clone());
         let id = request.native_id;
         let patch = request.patch_document.expose().clone();
         self.write(Operation::Update, context, properties, patch, &request.target_config, |_| {

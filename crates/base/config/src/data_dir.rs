@@ -96,6 +96,12 @@ impl DataDir {
         self.root.join("plugin-cache")
     }
 
+    /// The absolute path of the directory with the copies of the files that running operations upload.
+    pub fn input_copies(&self) -> PathBuf {
+        let path = self.path().join("inputs");
+        std::path::absolute(&path).unwrap_or(path)
+    }
+
     /// The lock file that this directory's agent (its long-running server) holds.
     pub fn agent_lock(&self) -> PathBuf {
         self.path.join("agent.lock")

@@ -6,8 +6,11 @@
 use crate::group::{Decided, Requested};
 use crate::reserved::{OVERWRITES, PARALLELISM};
 use crate::{
-    Json, Label, Object, Path, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName, read_stored,
+    FileContent, Json, Label, Object, Path, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName,
+    read_stored,
 };
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -31,6 +34,9 @@ pub struct PlanAttachments {
     pub private_bytes: BTreeMap<StepId, Secret<Vec<u8>>>,
     /// The existing objects that the create of a step may overwrite.
     pub overwrites: BTreeMap<StepId, Overwrites>,
+    /// The bytes of the plan's [carried files](crate::InputFile), by digest. They move to records of their own when the
+    /// operation begins.
+    pub files: BTreeMap<String, FileContent>,
 }
 
 /// The existing objects that a provider's create may overwrite. It fails if it finds any other.
@@ -70,7 +76,8 @@ impl PlanAttachments {
 
     /// The slots to store: these secrets, and one for each fact.
     pub fn stored_with(&self, secrets: &SecretSlots) -> SecretSlots {
-        let Self { parallelism, decided, requested, group_reads, edited, private_bytes, overwrites } = self;
+        let Self { parallelism, decided, requested, group_reads, edited, private_bytes, overwrites, files } =
+            self;
         let mut slots = secrets.clone();
         let mut add = |name: String, value: Json| slots.insert(SlotId::new(name), Secret::new(value));
         if let Some(calls) = parallelism {
@@ -96,6 +103,9 @@ impl PlanAttachments {
         }
         for (step, overwrites) in overwrites {
             add(format!("private:overwrites:{}", step.0), json!(overwrites));
+        }
+        for (digest, content) in files {
+            add(format!("private:file:{digest}"), BASE64_STANDARD.encode(content.expose()).into());
         }
         slots
     }
@@ -138,6 +148,10 @@ impl PlanAttachments {
             }
             "overwrites" => {
                 self.overwrites.insert(step?, Overwrites::deserialize(value).ok()?);
+            }
+            "file" => {
+                let bytes = BASE64_STANDARD.decode(value.as_str()?).ok()?;
+                self.files.insert(subject.to_owned(), Secret::new(bytes).into());
             }
             _ => return None,
         }

@@ -39,6 +39,7 @@ pub mod group;
 mod hints;
 mod hooks;
 mod identity;
+mod input_file;
 mod inputs;
 mod journal;
 mod lifecycle;
@@ -81,6 +82,7 @@ pub use hints::{
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use identity::{Comparison, Evidence, Place, Sameness, Setting, TargetAddress, usual_spelling};
+pub use input_file::{FileContent, InputFile};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;

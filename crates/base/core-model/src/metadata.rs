@@ -25,7 +25,7 @@ pub struct Metadata {
     /// The short digest that names its [texts](Self::texts_slot).
     texts_digest: Option<Box<str>>,
     /// The keyed digests of the local files that were sent, by the JSON pointers of the properties that name them. They are no
-    /// part of the declaration: only an undo compares them.
+    /// part of the declaration, so another content is no change by itself.
     pub files: BTreeMap<String, String>,
 }
 
@@ -57,12 +57,6 @@ impl Metadata {
             files: self.files.clone(),
             ..Self::new(self.annotations.clone(), lifecycle)
         }
-    }
-
-    /// A copy without the digests of files.
-    #[must_use]
-    pub fn without_files(&self) -> Self {
-        Self { files: BTreeMap::new(), ..self.clone() }
     }
 
     /// Sets or removes one member of the annotations.

@@ -44,6 +44,9 @@ pub struct Plan {
     /// The order between its stacks. The apply of a merged forma always has one, and a destroy may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<crate::StackOrder>,
+    /// The local files that its steps send.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<crate::InputFile>,
 }
 
 /// A stack in a plan.
@@ -531,7 +534,7 @@ impl Plan {
     /// The hash that a person approves: over everything in the plan, conditions and undos included.
     pub fn hash(&self) -> PlanHash {
         use sha2::{Digest as _, Sha256};
-        // A plan shows no file, so another build of one must not outdate an approval.
+        // `files` has the digests that count. Stored hashes do not cover those that steps pass on to their rows.
         if self.steps.iter().any(|step| !step.metadata.files.is_empty()) {
             let mut shown = self.clone();
             for step in &mut shown.steps {

@@ -55,6 +55,9 @@ pub const FIND_EXISTING: &str = "$findExisting";
 pub const AS_SHOWN: &str = "$asShown";
 /// The member of a create's properties that says which existing objects it [may overwrite](crate::Overwrites).
 pub const OVERWRITES: &str = "$overwrites";
+/// The member of a write's properties with the paths of private copies, by the [properties](crate::PluginHints::add_upload)
+/// whose files they stand for.
+pub const COPIES: &str = "$copies";
 
 // Outputs that a plugin reports with an object.
 

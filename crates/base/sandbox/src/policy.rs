@@ -20,6 +20,8 @@ pub struct Policy {
     pub read_only: Vec<PathBuf>,
     /// The directories of providers. They can be read even inside a private directory, and cannot be changed.
     pub providers: Vec<PathBuf>,
+    /// The directory with the copies of input files. It can be read, except in a strict sandbox.
+    pub input_copies: Option<PathBuf>,
     /// The server's home and working directories. They are not the system's, even if they are below `/usr`.
     pub homes: Vec<PathBuf>,
     /// The private directory in which each program gets one for its sockets and temporary files.

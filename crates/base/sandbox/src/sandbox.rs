@@ -191,6 +191,7 @@ impl Sandbox {
         } else {
             // These are not resolved, since a link would open its target.
             write.extend(policy.caches.iter().cloned());
+            read.extend(policy.input_copies.clone());
         }
         read.extend(self.own.read.iter().filter_map(|path| path.canonicalize().ok()));
         write.extend(self.own.write.iter().filter_map(|path| path.canonicalize().ok()));

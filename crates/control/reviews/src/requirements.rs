@@ -297,6 +297,7 @@ impl Reviews {
             types: BTreeMap::new(),
             restore: None,
             order: None,
+            files: Vec::new(),
         };
         let hash = plan.hash();
         let settings = if to == Some(from) { Vec::new() } else { vec![setting] };

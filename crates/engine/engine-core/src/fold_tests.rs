@@ -50,6 +50,7 @@ fn plan(action: Action) -> Plan {
         types: BTreeMap::new(),
         restore: None,
         order: None,
+        files: Vec::new(),
     }
 }
 

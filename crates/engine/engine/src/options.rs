@@ -32,6 +32,8 @@ pub struct EngineOptions {
     pub neighbours: Option<Arc<dyn Neighbours>>,
     /// The directory in which running operations are marked, for the plugins that keep providers until they end.
     pub running_marks: Option<PathBuf>,
+    /// The absolute path of the directory for the private copies of input files. Providers must be able to read it.
+    pub copies: PathBuf,
 }
 
 impl EngineOptions {
@@ -49,6 +51,7 @@ impl EngineOptions {
             shares_store: false,
             neighbours: None,
             running_marks: None,
+            copies: std::env::temp_dir(),
         }
     }
 }

@@ -12,7 +12,7 @@ use super::jobs::Job;
 use super::new_parents::Origin;
 use super::opinion::plan;
 use super::read_back::note_read_forms;
-use crate::calls::{Applied, Planned, ProviderSession};
+use crate::calls::{Applied, Copies, Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files::{SeenFile, not_deleted};
@@ -71,10 +71,12 @@ impl Bridge {
         let kind = self.kind(&request.resource_type)?;
         let mut properties = request.properties.clone().into_exposed();
         let overwrites = Overwrites::take_from(&mut properties);
+        let copies = Copies::take_from(&mut properties);
         let properties = Secret::new(properties);
         let properties = properties.expose();
         let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
+        session.copies = copies;
         session.remember_secrets(properties, &request.secret_paths);
         // A create is planned and applied against a null prior state.
         let nothing = Object::default();
@@ -192,9 +194,13 @@ impl Bridge {
         private: Option<&Private>,
     ) -> Result<ChangeOutcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
-        let properties = request.desired_properties.expose();
+        let mut properties = request.desired_properties.clone().into_exposed();
+        let copies = Copies::take_from(&mut properties);
+        let properties = Secret::new(properties);
+        let properties = properties.expose();
         let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
+        session.copies = copies;
         session.remember_secrets(properties, &request.secret_paths);
         let native_id = request.native_id.clone();
         let Some(mut prior) = session.find(&native_id, private).await? else {

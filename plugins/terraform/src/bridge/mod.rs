@@ -22,7 +22,7 @@ mod report;
 pub(crate) mod scope;
 mod validation;
 
-use crate::calls::{ProviderSession, Target};
+use crate::calls::{Copies, ProviderSession, Target};
 use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
 use crate::kinds::{LoadedType, LoadedTypes};
@@ -175,6 +175,7 @@ impl Bridge {
             address: self.address_in_variables(),
             limit,
             secrets: target.secrets.clone(),
+            copies: Copies::default(),
             warnings: Vec::new(),
         })
     }

@@ -47,6 +47,7 @@ impl Bridge {
             address: self.address_in_variables(),
             limit,
             secrets,
+            copies: crate::calls::Copies::default(),
             warnings: Vec::new(),
         };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.

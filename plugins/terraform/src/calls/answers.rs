@@ -1,5 +1,6 @@
 //! Decodes a provider's responses: their values, diagnostics and errors.
 
+use super::Copies;
 use crate::failure::Failure;
 use crate::provider::{Process, ProviderError, printable};
 use crate::schema::{Block, Type};
@@ -24,6 +25,7 @@ pub(super) struct ResponseReader<'a> {
     /// The block that diagnostics' paths refer to.
     pub(super) block: &'a Block,
     pub(super) secrets: &'a Secrets,
+    pub(super) copies: Option<&'a Copies>,
     pub(super) warnings: &'a mut Vec<String>,
 }
 
@@ -37,7 +39,9 @@ impl ResponseReader<'_> {
     fn shown(&self, text: &str) -> String {
         // Bounds the redactor's work. The shown text ends long before the cut.
         let end = text.char_indices().nth(64 * 1024).map_or(text.len(), |(end, _)| end);
-        printable(&self.secrets.redact(&text[..end]))
+        let text = &text[..end];
+        let named = self.copies.map(|copies| copies.with_names(text));
+        printable(&self.secrets.redact(named.as_deref().unwrap_or(text)))
     }
 
     /// Decodes a value in the response to `method`, from MessagePack or JSON. A missing value is null.

@@ -179,7 +179,7 @@ impl Target {
 
     /// A reader for the responses to calls about this configuration.
     fn answers<'a>(&'a self, process: &'a Process, warnings: &'a mut Vec<String>) -> ResponseReader<'a> {
-        ResponseReader { process, block: &self.block, secrets: &self.secrets, warnings }
+        ResponseReader { process, block: &self.block, secrets: &self.secrets, copies: None, warnings }
     }
 
     /// Has the provider check the configuration, without using it.

@@ -2,10 +2,12 @@
 
 mod answers;
 mod configure;
+mod copies;
 mod objects;
 mod planning;
 
 pub(crate) use configure::Target;
+pub(crate) use copies::Copies;
 pub(crate) use planning::{Applied, Planned};
 
 use crate::failure::Failure;
@@ -42,6 +44,7 @@ pub(crate) struct ProviderSession {
     /// How long each call other than an apply may take.
     pub(crate) limit: Duration,
     pub(crate) secrets: Secrets,
+    pub(crate) copies: Copies,
     /// The provider's warnings so far.
     pub(crate) warnings: Vec<String>,
 }
@@ -61,6 +64,7 @@ impl ProviderSession {
             process: &self.process,
             block: &self.kind.schema.block,
             secrets: &self.secrets,
+            copies: Some(&self.copies),
             warnings: &mut self.warnings,
         }
     }
@@ -85,13 +89,14 @@ impl ProviderSession {
     /// Encodes a state or configuration, and remembers its secrets.
     fn send(&mut self, value: &Value) -> Encoded {
         self.secrets.add_sensitive(&self.kind.schema.block, value);
-        answers::encode(value, &self.kind.value_type)
+        answers::encode(&self.copies.with_paths(value), &self.kind.value_type)
     }
 
     /// Decodes a state, and remembers its secrets.
     fn receive(&mut self, method: Method, encoded: Option<&Encoded>) -> Result<Value, Failure> {
         let kind = Arc::clone(&self.kind);
-        let value = self.answers().decode(method, encoded, &kind.value_type)?;
+        let mut value = self.answers().decode(method, encoded, &kind.value_type)?;
+        self.copies.restore_names(&mut value);
         self.secrets.add_sensitive(&kind.schema.block, &value);
         Ok(value)
     }

@@ -6,6 +6,11 @@ use formwork_core_model::{DependentFate, DependentHint, Path, PluginHints, Repla
 use serde::Deserialize;
 
 #[derive(Deserialize)]
+pub(super) struct Upload {
+    attribute: String,
+}
+
+#[derive(Deserialize)]
 pub(super) struct Attached {
     dependents: Patterns,
     /// A JSON pointer to the property in which they name the object.
@@ -75,6 +80,11 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
         // The objects of a module have the provider's names of their types.
         for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
             hints.add_content_attribute(type_name, entry.fact.clone());
+        }
+    }
+    for entry in FACTS.uploads.entries() {
+        for type_name in own(&entry.types) {
+            hints.add_upload(type_name, entry.fact.attribute.clone());
         }
     }
     for entry in FACTS.global.entries() {

@@ -103,6 +103,8 @@ pub(crate) struct TypeFacts {
     pub(crate) lifetimes: Section<Lifetime>,
     /// The computed attributes that stand for content.
     content_attributes: Section<ContentAttribute>,
+    /// The top-level attributes that name a file of which only the content is sent.
+    uploads: Section<hints::Upload>,
     /// The types that must be read before a delete if they have stages other than the standard one.
     pub(crate) movable_stages: Section<Stages>,
     /// The attributes that let a delete take an object's contents along.

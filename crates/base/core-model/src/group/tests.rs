@@ -47,6 +47,7 @@ fn stored_plan(types: &[Rules]) -> Plan {
         types: types.iter().map(pinned).collect(),
         restore: None,
         order: None,
+        files: Vec::new(),
     };
     serde_json::from_value(json!(plan)).expect("a plan")
 }

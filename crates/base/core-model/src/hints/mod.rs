@@ -28,6 +28,7 @@ pub struct PluginHints {
     contents: BTreeMap<TypeName, Vec<ContentHint>>,
     content_names: Vec<ContentNames>,
     content_attributes: BTreeMap<String, ContentAttribute>,
+    uploads: BTreeMap<String, String>,
     extracts: BTreeMap<TypeName, Vec<ExtractHint>>,
     /// By the type of the parts.
     inline_parts: BTreeMap<TypeName, InlineParts>,
@@ -69,6 +70,17 @@ impl PluginHints {
     /// The [attribute that stands for a type's content](Self::add_content_attribute), if it has one.
     pub fn content_attribute(&self, type_name: &str) -> Option<&ContentAttribute> {
         self.content_attributes.get(type_name)
+    }
+
+    /// Records the property of a type that names a file of which only the content is sent. Its plugin can therefore be given
+    /// a [private copy](crate::reserved::COPIES).
+    pub fn add_upload(&mut self, type_name: String, property: String) {
+        self.uploads.insert(type_name, property);
+    }
+
+    /// The [property whose file a type uploads](Self::add_upload), if it has one.
+    pub fn upload(&self, type_name: &TypeName) -> Option<&str> {
+        self.uploads.get(type_name.as_str()).map(String::as_str)
     }
 
     /// Adds names by which a content is guessed in any type.

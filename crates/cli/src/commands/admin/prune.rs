@@ -33,6 +33,9 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     let found = run(Access::Read, true)?;
     let pruned = if dry_run { found } else { run(Access::Write, false)? };
     let mut parts = vec![counted(pruned.operations, "operation"), counted(pruned.saved_plans, "saved plan")];
+    if pruned.input_files > 0 {
+        parts.push(counted(pruned.input_files, "input file"));
+    }
     if audit {
         parts.push(counted(pruned.audit_records, "audit record"));
     }

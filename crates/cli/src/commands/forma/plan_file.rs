@@ -7,17 +7,21 @@ use std::fs;
 use std::path::Path;
 
 /// The size limit of a plan file, in bytes. It equals the server's request limit.
-const LIMIT: u64 = 64 << 20;
+const LIMIT: u64 = 320 << 20;
 
 /// Room for the other members of the request that carries a plan, in bytes.
 const ENVELOPE: usize = 4 << 10;
 
 /// Writes a plan, replacing any existing file. Fails if the plan is too large to apply.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
+    write_within(path, text, LIMIT)
+}
+
+fn write_within(path: &Path, text: &str, limit: u64) -> Result<(), CommandError> {
     let sent = serde_json::json!(text).to_string().len() + ENVELOPE;
-    if sent as u64 > LIMIT {
+    if sent as u64 > limit {
         return Err(CommandError::Argument(format!(
-            "cannot save the plan: applying it would send {sent} bytes, and the limit is {LIMIT}. \
+            "cannot save the plan: applying it would send {sent} bytes, and the limit is {limit}. \
              Apply the forma without `--plan-out`, or save a part of it with `--only`"
         )));
     }
@@ -76,7 +80,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("plan");
         // Half the limit as a file, and over it once it is escaped.
-        let error = write(&path, &"\"".repeat(32 << 20)).expect_err("too large");
+        let error = write_within(&path, &"\"".repeat(32 << 10), 64 << 10).expect_err("too large");
         assert!(error.to_string().contains("without `--plan-out`") && !path.exists(), "{error}");
     }
 }

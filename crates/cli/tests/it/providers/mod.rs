@@ -38,3 +38,5 @@ mod same_name;
 mod shared_places;
 #[cfg(feature = "terraform")]
 mod terraform_import;
+#[cfg(feature = "terraform")]
+mod uploads;

@@ -218,6 +218,7 @@ impl Host {
         let mut options = options(lock.holder.owner());
         options.engine.is_server = role == Role::Server;
         options.engine.running_marks = Some(receipts.join(RUNNING_OPERATIONS));
+        options.engine.copies = settings.data_dir.input_copies();
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let neighbours =
             DirectoryNeighbours { directory: settings.data_dir.path().to_owned(), own: lock.holder.owner() };
@@ -543,7 +544,7 @@ async fn outside_types(
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
     let mut host = plugins::host_access(settings);
     host.modules = sandbox.map(|sandbox| sandbox.modules.clone());
-    host.hidden = sandbox.map(ServerSandbox::hidden).unwrap_or_default();
+    host.policy = sandbox.and_then(ServerSandbox::own_files);
     let command = (role == Role::Command).then_some(settings);
     let plugins =
         plugins::load_on_host(context, &settings.data_dir, Some(&host.paths), sandbox, command).await?;

@@ -51,7 +51,7 @@ pub(super) fn host_access(settings: &Settings) -> HostAccess {
     };
     HostAccess {
         paths,
-        hidden: Vec::new(),
+        policy: None,
         files: kubeconfigs,
         sockets: postgres_sockets,
         providers,

@@ -543,7 +543,6 @@ fn plan_options(whole: &ApplyForma, selected: &Forma) -> PlanOptions {
         keeps_drift_except: keeps_drift
             .then(|| selection::forced_by_name(forma).into_iter().map(path_at).collect()),
         reports_reads: true,
-        records_files: false,
         ..PlanOptions::default()
     }
 }

@@ -5,7 +5,6 @@ use super::phases::ApplyPlanner;
 use super::snapshot::plan_snapshot;
 use super::unchanged_stacks::{Narrowed, UnchangedStacks, narrow};
 use crate::formae::Formae;
-use crate::planning::local_files::LocalFiles;
 use crate::planning::lookups::PlannedOutputs;
 use crate::planning::notes;
 use crate::records::effects::sign_policies;
@@ -21,7 +20,6 @@ use formwork_deploy::shared::request::Intent;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
-use std::sync::Arc;
 
 impl Formae {
     /// The access request for applying formae in a project, regardless of the stack.
@@ -108,9 +106,6 @@ impl Formae {
             }
         }
         if intent != Intent::Preview {
-            // The digests of files are no part of the plan's hash.
-            let files = LocalFiles::new(&self.planner, &prepared.plan, &prepared.rows);
-            Box::pin(files.record(Arc::make_mut(&mut prepared.plan))).await;
             prepared.file_changes = applies.file_changes(project, request, &checks.warnings).await?;
             Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared)).await?;
             if prepared.plan.is_no_op() {

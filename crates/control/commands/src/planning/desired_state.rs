@@ -132,9 +132,8 @@ impl FormaPlanner {
         takeovers::put_back(&mut output.plan, &input.rows, &self.services.catalog, &|row| {
             options.puts_back || marked.contains(row)
         });
-        if options.records_files {
-            LocalFiles::new(self, &output.plan, &input.rows).record(&mut output.plan).await;
-        }
+        let files = LocalFiles::new(self, &output.plan, &input.rows);
+        Box::pin(files.record(&mut output, options.puts_back, &mut input.provider_plan_cache.files)).await?;
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;
         prepared.unasked = std::mem::take(&mut input.provider_plan_cache.unasked);
         prepared.asked = std::mem::take(&mut input.provider_plan_cache.asked);

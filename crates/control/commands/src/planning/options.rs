@@ -30,7 +30,8 @@ pub struct PlanOptions {
     pub keeps_safeguards: bool,
     /// Whether plugins validate the declarations that the plan sends. A template has all of its own validated first.
     pub validates: bool,
-    /// Whether every write asks its plugin to put back what it has replaced, and not only those of marked rows.
+    /// Whether every write asks its plugin to put back what it has replaced, and not only those of marked rows. Such a
+    /// plan is an undo, and also sends the stored files of its declarations.
     pub puts_back: bool,
     /// Whether it needs `--force` to delete an older object that an undo has kept, or to undo a rollback.
     pub confirms_kept_deletes: bool,
@@ -51,8 +52,6 @@ pub struct PlanOptions {
     /// Whether the plan says how its objects were read. Only an apply has `--refresh`, or reads with a target's new
     /// settings and records that.
     pub reports_reads: bool,
-    /// Whether the checksums of local files are recorded. An apply does that itself, once it knows that the plan is no preview.
-    pub records_files: bool,
     /// Whether it runs repeatedly with no user to read its plan or its report. Plugins then review nothing, and an
     /// unreadable object does not keep the others from being planned.
     pub is_unattended: bool,
@@ -91,7 +90,6 @@ impl Default for PlanOptions {
             keeps_drift_except: None,
             may_be_approved: true,
             reports_reads: false,
-            records_files: true,
             is_unattended: false,
         }
     }

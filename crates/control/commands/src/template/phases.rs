@@ -328,7 +328,6 @@ fn plan_options() -> PlanOptions {
         validates: false,
         stops_for_drift: false,
         reports_reads: true,
-        records_files: false,
         ..PlanOptions::default()
     }
 }

@@ -302,6 +302,7 @@ mod tests {
             types: BTreeMap::from([("App".into(), app())]),
             restore: None,
             order: None,
+            files: Vec::new(),
         };
         let graph = graph(&plan);
         let labels: Vec<&str> = graph.nodes.iter().map(|node| node.label.as_str()).collect();

@@ -216,6 +216,7 @@ impl Projects {
                 formwork_deploy::approval::delete_all(tx, &project)?;
                 formwork_deploy::shared::history::confirmations::delete_all(tx, &project)?;
                 formwork_deploy::sent_code::delete_all(tx, &project)?;
+                formwork_deploy::start::input_files::delete_all(tx, &project)?;
                 formwork_deploy::shared::secrets::former_secrets::delete_all(tx, &project)?;
                 tx.delete(&formwork_deploy::assess::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;

@@ -368,7 +368,7 @@ fn options(plan: &Plan, step: &Step) -> Json {
         "target": step.target.name,
         "undo": step.undo,
         "deletion_policy": step.deletion_policy,
-        "metadata": step.metadata.without_files(),
+        "metadata": step.metadata,
         "ownership": plan.ownership(step),
         "hooks": step.hooks,
         "provider": plan.types.get(&step.type_name).and_then(|pinned| pinned.provider_version.as_deref()),

@@ -54,6 +54,8 @@ pub struct ProviderPlanCache {
     pub asked: AskedQuestions,
     /// Those of the review that its plan is compared with.
     pub repeatable: AskedQuestions,
+    /// The files that its plan carries, by their places. At first, those that the approved plan was shown with.
+    pub files: BTreeMap<std::path::PathBuf, formwork_core_model::FileContent>,
     target_reads: Vec<TargetRead>,
 }
 

@@ -2,17 +2,18 @@
 //!
 //! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and
 //! would then never match. It is therefore made with the values that it was shown with; its operation renews the
-//! credentials.
+//! credentials. The same holds for the files that it carries, which a build may replace while the user reads the plan.
 
 use crate::authorise::{AuthorisedCaller, each_ref};
 use crate::consult::{ProviderPlanCache, ProviderPlanner};
 use crate::shared::request::Asked;
-use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, Timestamp};
+use formwork_core_model::{ActorId, Desired, FileContent, NativeId, PlanHash, RefTarget, Timestamp};
 use formwork_engine::FreshPrivate;
 use formwork_planner::{GroupReads, Opinion, Question, QuestionKey, data_id};
 use formwork_plugin::Private;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
 
 /// How long the values are kept, in milliseconds. Tokens often last 15 minutes.
 const KEPT_MILLIS: u64 = 600_000;
@@ -20,6 +21,8 @@ const KEPT_MILLIS: u64 = 600_000;
 const KEPT_FOR_GROUPS_MILLIS: u64 = 86_400_000;
 /// The most plans whose values are kept.
 const MAX_PLANS: usize = 64;
+/// The most bytes of files that are kept. Without its files, an approved plan needs them unchanged.
+const MAX_FILE_BYTES: usize = 256 << 20;
 
 /// One read of a data source that a target refers to.
 #[derive(Clone, Debug)]
@@ -64,6 +67,7 @@ struct ReadsOfPlan {
     at: Timestamp,
     reads: Vec<TargetRead>,
     group_reads: Vec<(QuestionKey, GroupReads)>,
+    files: BTreeMap<PathBuf, FileContent>,
 }
 
 /// The reads of recently shown plans, oldest first. They exist only in this process's memory.
@@ -91,6 +95,7 @@ impl ProviderPlanner {
         for (question, reads) in shown.into_iter().flat_map(|shown| &shown.group_reads) {
             provider_plan_cache.fresh.repeat_reads(*question, reads.clone());
         }
+        provider_plan_cache.files = shown.map(|shown| shown.files.clone()).unwrap_or_default();
         provider_plan_cache
     }
 
@@ -105,7 +110,8 @@ impl ProviderPlanner {
         let answers = provider_plan_cache.opinions.answers.into_iter();
         let group_reads: Vec<_> =
             answers.filter_map(|(question, opinion)| Some((question, opinion.reads?))).collect();
-        if reads.is_empty() && group_reads.is_empty() {
+        let files = provider_plan_cache.files;
+        if reads.is_empty() && group_reads.is_empty() && files.is_empty() {
             return;
         }
         let mut recent = self.recent_reads();
@@ -118,7 +124,15 @@ impl ProviderPlanner {
             at: self.services.clock.now(),
             reads,
             group_reads,
+            files,
         });
+        let mut bytes = 0;
+        for shown in recent.iter_mut().rev() {
+            bytes += shown.files.values().map(|content| content.expose().len()).sum::<usize>();
+            if bytes > MAX_FILE_BYTES {
+                shown.files.clear();
+            }
+        }
     }
 
     /// Locks the kept reads, and drops those that have expired.
@@ -130,7 +144,7 @@ impl ProviderPlanner {
                 shown.reads.clear();
             }
             now < shown.at.plus(KEPT_FOR_GROUPS_MILLIS)
-                && !(shown.reads.is_empty() && shown.group_reads.is_empty())
+                && !(shown.reads.is_empty() && shown.group_reads.is_empty() && shown.files.is_empty())
         });
         recent
     }

@@ -1,5 +1,6 @@
 //! The data, records and helpers that several stages or front ends use. Nothing here uses a stage.
 
+pub mod file_checksums;
 pub(crate) mod handler_limits;
 pub mod history;
 pub mod kept_safeguards;

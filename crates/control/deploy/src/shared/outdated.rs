@@ -7,7 +7,8 @@ use formwork_store_core::ObjectWrite;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The assumptions of a saved plan or a review, by kind. Its steps add the rows and objects that they change, as they saw them.
+/// The assumptions of a saved plan or a review, by kind. Its steps add the rows and objects that they change, as they saw them,
+/// and the plan adds its [files](formwork_core_model::InputFile).
 ///
 /// They are no part of the plan's hash. Those that are not stored here are derived when the plan is opened.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

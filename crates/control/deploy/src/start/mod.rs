@@ -2,6 +2,7 @@
 
 mod emergency;
 mod history;
+pub mod input_files;
 mod needs_refresh;
 mod provenance;
 mod read_log;
@@ -150,6 +151,7 @@ impl Starter {
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
+        let files = input_files::writes(&self.services, &mut prepared, &minted).await?;
         let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.services.key);
         // A review that is applied from its source runs a fresh plan, which may leave out other files.
         if let Some(review) = &mut facts.review {
@@ -168,6 +170,7 @@ impl Starter {
         } = prepared;
         records.extend(restore_inputs.map(|inputs| RestoreNote::insertion(&operation.id, &plan, inputs)));
         records.extend(side_records.into_writes());
+        records.extend(files);
         attachments.decided = facts.decided_objects;
         attachments.overwrites = facts.overwrites;
         if let Some(review) = &mut facts.review {

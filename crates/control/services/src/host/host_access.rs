@@ -1,15 +1,17 @@
 //! The operator's settings for the server's own machine. The parent module decides by them.
 
 use formwork_plugin::HostPaths;
+use formwork_sandbox::Policy;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The parts of the server's machine that callers who are not admins may name in a target.
 #[derive(Clone, Debug, Default)]
 pub struct HostAccess {
     /// Formwork's own files, and the directories in which a setting's directory may be.
     pub paths: HostPaths,
-    /// The further files that a server's sandbox keeps from providers.
-    pub hidden: Vec<PathBuf>,
+    /// The files that a server's sandbox keeps from providers.
+    pub policy: Option<Arc<Policy>>,
     /// The files that a setting may name, and the words that stand for a file, such as `default`.
     pub files: Vec<PathBuf>,
     /// The directories in which a setting's socket may be.
@@ -27,7 +29,8 @@ pub struct HostAccess {
 impl HostAccess {
     /// The places that the server must not read on behalf of a plugin.
     pub fn unreadable(&self) -> HostPaths {
-        HostPaths::new([&self.paths.private[..], &self.hidden[..]].concat(), self.paths.shared.clone())
+        let hidden = self.policy.iter().flat_map(|policy| &policy.private);
+        HostPaths::new(self.paths.private.iter().chain(hidden).cloned().collect(), self.paths.shared.clone())
     }
 }
 

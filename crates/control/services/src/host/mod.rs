@@ -355,7 +355,7 @@ mod tests {
     /// secret.
     fn judged(namespace: &str, after: &Json, before: Option<&Json>) -> &'static str {
         let host = HostAccess {
-            hidden: Vec::new(),
+            policy: None,
             paths: HostPaths::new(Vec::new(), vec!["/listed".into()]),
             files: vec!["/kube/dev".into(), "in-cluster".into()],
             sockets: vec!["/listed".into()],

@@ -7,6 +7,7 @@
 
 pub(crate) mod answer;
 mod co_owned;
+pub(crate) mod copies;
 pub(crate) mod lookup;
 mod patch_document;
 pub(crate) mod place;
@@ -75,6 +76,7 @@ pub(crate) struct Calls {
     pub(crate) plan: Arc<Plan>,
     pub(crate) slots: SecretSlots,
     pub(crate) attachments: PlanAttachments,
+    pub(crate) copies: copies::CopyDirectory,
     pub(crate) secrets: KnownSecrets,
     pub(crate) private: PendingPrivate,
     pub(crate) targets: ConfigCache,
@@ -201,16 +203,11 @@ impl Calls {
         };
         let private = self.private_for(&*plugin, &call.row, &request).await?;
         let redactor = self.secrets.of_step(Some(call.id.step));
-        Ok(Prepared {
-            plugin,
-            context,
-            request,
-            row: Some(call.row),
-            private,
-            places,
-            redactor,
-            replaced: None,
-        })
+        let row = Some(call.row);
+        let mut prepared =
+            Prepared { plugin, context, request, row, private, places, redactor, replaced: None };
+        Box::pin(self.add_copy(&mut prepared)).await?;
+        Ok(prepared)
     }
 
     /// Returns the properties with their secrets in plaintext, and the paths of those secrets.

@@ -156,6 +156,7 @@ impl Driver {
         }
         let options = &shared.options;
         let calls = Arc::new(Calls {
+            copies: crate::calls::copies::CopyDirectory::new(&shared.options.copies, &id),
             operation: id,
             project,
             actor,

@@ -87,6 +87,7 @@ pub(crate) fn make(
         types,
         restore: None,
         order: None,
+        files: Vec::new(),
     };
     add_hooks(&index, &mut plan, &provider_round.announced_hooks());
     Ok(PlanOutput {

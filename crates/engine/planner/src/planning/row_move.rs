@@ -75,5 +75,6 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
         types: pinned.into_iter().collect(),
         restore: None,
         order: None,
+        files: Vec::new(),
     }
 }

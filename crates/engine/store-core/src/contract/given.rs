@@ -31,6 +31,7 @@ pub fn plan(bases: Vec<BaseRow>) -> Arc<Plan> {
         types: BTreeMap::new(),
         restore: None,
         order: None,
+        files: Vec::new(),
     })
 }
 

@@ -16,13 +16,13 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 12] = [
+const MIGRATIONS: [&[&str]; 13] = [
     FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10,
-    FORMAT_11, FORMAT_12,
+    FORMAT_11, FORMAT_12, FORMAT_13,
 ];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 12;
+pub(crate) const KNOWN_FORMAT: u32 = 13;
 
 /// The format of the first release.
 const OLDEST_FORMAT: u32 = 3;
@@ -132,6 +132,9 @@ const FORMAT_11: &[&str] = &[
 /// The tables stay as they are, and the records are [converted](Stage::Records). An older program would ignore the addresses
 /// that a target's record keeps for its stacks, and could then delete the objects of another server.
 const FORMAT_12: &[&str] = &[];
+
+/// The tables stay as they are. An older program would ignore the input files of plans, and upload whatever is on disk.
+const FORMAT_13: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

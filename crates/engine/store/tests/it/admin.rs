@@ -428,6 +428,54 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
 }
 
 #[test]
+fn pruning_keeps_the_files_of_three_versions_and_a_backup_has_them() {
+    use formwork_store::{FileVersions, StoredFile};
+    let place = Place::new();
+    let store = place.open("store");
+    let project = "proj".into();
+    let release = async |row: &str, present: &[&str], sent: &str| {
+        let row = row.into();
+        let versions =
+            FileVersions::write_next(&*store.reader(), &project, &row, present, &[sent]).await.unwrap();
+        let writes = StoredFile::writes(&key(1), &project, sent, sent.as_bytes());
+        let job = move |tx: &mut dyn DomainTx| {
+            writes.into_iter().chain([versions]).try_for_each(|write| write.apply(tx)).map(|()| Json::Null)
+        };
+        store.domain(None, None, Box::new(job)).await.unwrap();
+    };
+    place.runtime.block_on(async {
+        apply(&store, "old", 1, 0, "value").await;
+        let live = store.reader().rows(&"s".into()).await.unwrap().remove(0).id;
+        release(live.as_str(), &[], "v1").await;
+        for [present, sent] in [["v1", "v2"], ["v2", "v3"], ["v3", "failed"], ["v3", "v4"]] {
+            release(live.as_str(), &[present], sent).await;
+        }
+        release("deleted", &[], "gone").await;
+    });
+    std::thread::sleep(std::time::Duration::from_millis(5));
+    let pruned = |mut ledger: Ledger, older_than_millis, dry_run| {
+        let prune = Prune { older_than_millis, dry_run, ..Prune::default() };
+        ledger.prune(prune, &PlatformDeletionRules).unwrap().input_files
+    };
+    if let Some(server) = TestPostgres::shared() {
+        let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
+        ledger.restore(place.backup("store").as_slice(), None).unwrap();
+        assert_eq!(pruned(ledger, 0, false), 3);
+    }
+    assert_eq!(pruned(place.ledger("store"), 0, true), 3);
+    assert_eq!(pruned(place.ledger("store"), u64::MAX, false), 2, "the history of `deleted` stays");
+    assert_eq!(pruned(place.ledger("store"), 0, false), 1);
+
+    place.ledger("restored").restore(place.backup("store").as_slice(), None).unwrap();
+    let restored = place.open("restored");
+    let reader = restored.reader();
+    for (digest, is_kept) in [("v1", false), ("failed", false), ("v2", true), ("v3", true), ("v4", true)] {
+        let content = place.runtime.block_on(StoredFile::open(&*reader, &key(1), &project, digest)).unwrap();
+        assert_eq!(content.is_some_and(|content| content.expose() == digest.as_bytes()), is_kept, "{digest}");
+    }
+}
+
+#[test]
 fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
     let place = Place::new();
     let store = place.filled("store");

@@ -112,7 +112,7 @@ async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     let connection = rusqlite::Connection::open(&path).unwrap();
     let format: String =
         connection.query_row("SELECT value FROM meta WHERE key = 'format'", [], |row| row.get(0)).unwrap();
-    assert_eq!(format, "12");
+    assert_eq!(format, "13");
 }
 
 #[test]

@@ -44,7 +44,7 @@ type Transport = BoxCloneSyncService<Request<Full<Bytes>>, Response<AnswerBody>,
 /// The default time limit of a request. A caller that waits for a deploy removes it.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
-const MAX_ANSWER: usize = 256 << 20;
+const MAX_ANSWER: usize = 512 << 20;
 
 type EphemeralSupply = dyn Fn() -> Result<Option<Secret<String>>, ClientError> + Send + Sync;
 

@@ -76,8 +76,8 @@ impl ServerSandbox {
     }
 
     /// The files that providers cannot read.
-    pub(super) fn hidden(&self) -> Vec<PathBuf> {
-        self.active.as_ref().map(|(_, policy)| policy.private.clone()).unwrap_or_default()
+    pub(super) fn own_files(&self) -> Option<std::sync::Arc<Policy>> {
+        self.active.as_ref().ok().map(|(_, policy)| policy.clone().into())
     }
 
     /// Sets the terms for sent code, if the operator wants any. The database must be reachable by now.

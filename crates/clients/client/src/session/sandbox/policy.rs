@@ -38,6 +38,8 @@ pub(super) fn of_server(
     let list = settings.data_dir.root().join(LIST);
     let runs = runs_of(data);
     create_private(&runs)?;
+    let input_copies = settings.data_dir.input_copies();
+    create_private(&input_copies)?;
     let mut policy = Policy {
         private: absolute(private),
         list: std::path::absolute(&list).unwrap_or(list),
@@ -45,6 +47,7 @@ pub(super) fn of_server(
         providers: absolute(plugins::directories(&settings.data_dir)?),
         homes: absolute(environment.path(name::HOME).into_iter().chain(std::env::current_dir())),
         runs,
+        input_copies: Some(input_copies),
         version_limit: settings.confinement.landlock_limit,
         ..Policy::default()
     };

@@ -1,20 +1,22 @@
 //! The local files that properties name, such as a function's archive. A plugin reads them itself, so no row has their content.
 //!
-//! A step records their keyed digests, by which an undo knows whether it would send the same content.
+//! They are [inputs] of the plan that sends them. A row keeps their keyed digests, by which an undo finds the earlier content.
 
-mod checksum;
+mod inputs;
 
 use super::FormaPlanner;
-use checksum::Checksums;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::setting_names::{holds_checksum, may_name_sent_file};
 use formwork_core_model::{
-    Action, Catalog as _, InstanceKey, Json, Patch, Path, Plan, Planned, Row, RowId, Segment, Step, Stored,
+    Action, Catalog as _, FileContent, Json, Patch, Path, Plan, ProjectId, Row, RowId, Segment, Step, Stored,
     TargetName, TypeName,
 };
+use formwork_deploy::shared::file_checksums::Checksums;
+use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
 use formwork_services::types::catalog::TypeCatalog;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use formwork_store_core::{StoreError, StoredFile};
+use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
 /// The setting of a target with the directory in which its relative paths start.
@@ -40,7 +42,8 @@ pub(crate) struct Resend<'a> {
 /// Finds and compares the files of one plan.
 pub(crate) struct LocalFiles<'a> {
     catalog: &'a TypeCatalog,
-    key: &'a InstanceKey,
+    services: &'a Services,
+    project: ProjectId,
     rows: &'a [Row],
     checksums: Checksums,
     /// The working directories that targets set, by their labels.
@@ -58,62 +61,17 @@ impl<'a> LocalFiles<'a> {
             let directory = properties["config"][WORKING_DIRECTORY].as_str().unwrap_or_default();
             directories.insert(label.to_string(), PathBuf::from(directory));
         }
-        let paths = planner.services.host.as_ref().map(|host| host.unreadable()).unwrap_or_default();
         Self {
             catalog: &planner.services.catalog,
-            key: &planner.services.key,
+            services: &planner.services,
+            project: plan.project.clone(),
             rows,
-            checksums: Checksums::new(paths),
+            checksums: Checksums::from_services(&planner.services),
             directories,
         }
     }
 
-    /// Gives each step the digests of the files that it sends. Those of other files stay as they were.
-    pub(crate) async fn record(&self, plan: &mut Plan) {
-        let with_files = self.rows.iter().filter(|row| !row.declared_metadata().files.is_empty());
-        let stored: HashMap<&RowId, _> =
-            with_files.map(|row| (&row.id, &row.declared_metadata().files)).collect();
-        let mut sent = Vec::new();
-        // The content of a file that the plan itself writes is not known yet.
-        let mut written = HashSet::new();
-        for step in &mut plan.steps {
-            if !matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Record) {
-                continue;
-            }
-            // A declaration that was rebuilt from a row has that row's digests.
-            if step.metadata.files.is_empty()
-                && let Some(files) = step.row.existing().and_then(|id| stored.get(id))
-            {
-                step.metadata.files.clone_from(files);
-            }
-            let properties = step.after.as_ref().filter(|_| step.action.has_effect()).map(Planned::masked);
-            let Some(properties) = properties else { continue };
-            written.extend(self.written(&step.type_name, &step.target.name, &properties));
-            let named = self.named(&step.type_name, &step.target.name, &properties);
-            let (fresh, kept): (Vec<_>, Vec<_>) =
-                named.into_iter().partition(|file| self.sends(step, &file.property));
-            step.metadata
-                .files
-                .retain(|pointer, _| kept.iter().any(|file| file.property.pointer() == *pointer));
-            if !fresh.is_empty() {
-                sent.push((step, fresh));
-            }
-        }
-        if sent.is_empty() {
-            return;
-        }
-        let read = || {
-            for (step, mut files) in sent {
-                files.retain(|file| !written.contains(&file.location));
-                let digests =
-                    files.iter().filter_map(|file| Some((file.property.pointer(), self.digest(file)?)));
-                step.metadata.files.extend(digests);
-            }
-        };
-        BlockingPool::default().run(read).await;
-    }
-
-    /// For each resend that lacks one, the first file whose earlier content is not at hand. A file that one of them writes
+    /// For each resend that lacks one, the first file whose earlier content is neither stored nor on disk. A file that one of them writes
     /// returns with its resource.
     pub(crate) async fn changed<'r>(&self, resends: &'r [Resend<'r>]) -> Vec<(&'r Resend<'r>, NamedFile)> {
         let mut sent = Vec::new();
@@ -121,6 +79,9 @@ impl<'a> LocalFiles<'a> {
             let Some(object) = &resend.earlier.current else { continue };
             let mut named = self.named(&object.type_name, &object.target.name, &object.sent.masked());
             named.retain(|file| self.sends(resend.step, &file.property));
+            if let Some(upload) = self.stored_upload(resend.earlier).await {
+                named.retain(|file| file.property != upload);
+            }
             if !named.is_empty() {
                 sent.push((resend, named));
             }
@@ -151,6 +112,13 @@ impl<'a> LocalFiles<'a> {
         BlockingPool::default().run(read).await
     }
 
+    /// The property with the file that a row has uploaded, if that file is stored and can be read.
+    async fn stored_upload(&self, row: &Row) -> Option<Path> {
+        let property = Path::of([self.catalog.hints().upload(&row.type_name)?]);
+        self.stored(row.declared_metadata().files.get(&property.pointer())?).await.ok()??;
+        Some(property)
+    }
+
     /// The first file whose checksum a step does not return to the earlier one, since that follows another resource. `present`
     /// has the properties that were last sent.
     pub(crate) fn unreturned(
@@ -168,7 +136,7 @@ impl<'a> LocalFiles<'a> {
             planned(&path).is_some_and(|value| value.as_str().is_some_and(|own| own != text))
         };
         let named = self.named(&object.type_name, &object.target.name, &object.sent.masked());
-        named.into_iter().find(|file| checksums_beside(&object.sent, file).into_iter().any(differs))
+        named.into_iter().find(|file| checksums_beside(&object.sent.masked(), file).into_iter().any(differs))
     }
 
     /// The first file that was sent with another content since the earlier row, and that a step does not send again.
@@ -243,17 +211,28 @@ impl<'a> LocalFiles<'a> {
         Some(self.locate(target, output_of(properties, has_content)?))
     }
 
+    /// A name below its target's working directory.
+    fn path(&self, target: &TargetName, name: &str) -> PathBuf {
+        self.directories.get(target.as_str()).cloned().unwrap_or_default().join(name)
+    }
+
     fn locate(&self, target: &TargetName, name: &str) -> PathBuf {
-        let directory = self.directories.get(target.as_str()).cloned().unwrap_or_default();
-        let location = directory.join(name);
+        let location = self.path(target, name);
         std::path::absolute(&location).unwrap_or(location)
     }
 
-    /// It covers the name too, so that nobody can test a guess of one file with another.
     fn digest(&self, file: &NamedFile) -> Option<String> {
-        let mut bytes = format!("file:{}:", file.name).into_bytes();
-        bytes.extend(self.checksums.fingerprint(&file.location)?);
-        Some(self.key.digest(&bytes).short())
+        self.checksums.digest(&self.services.key, &file.name, &file.location)
+    }
+
+    /// Whether a type's plugin can be given a copy of a file. Other names are only guessed to be of local files, and their paths
+    /// may matter, as that of a container's mount does.
+    fn is_uploaded(&self, type_name: &TypeName, file: &NamedFile) -> bool {
+        self.catalog.hints().upload(type_name).is_some_and(|name| file.property == Path::of([name]))
+    }
+
+    async fn stored(&self, digest: &str) -> Result<Option<FileContent>, StoreError> {
+        StoredFile::open(&*self.services.reader, &self.services.key, &self.project, digest).await
     }
 }
 
@@ -285,17 +264,17 @@ fn contradicts_checksum(resend: &Resend<'_>, file: &NamedFile, checksums: &Check
     let Some(object) = &resend.earlier.current else { return false };
     let later = |path: &Path| path.get(resend.later.as_ref()?)?.as_str();
     later(&file.property).is_none_or(|name| name == file.name)
-        && checksums_beside(&object.sent, file)
+        && checksums_beside(&object.sent.masked(), file)
             .iter()
             .any(|(path, text)| later(path) != Some(text.as_str()) && !checksums.is_of(text, &file.location))
 }
 
 /// The checksums that are declared beside a file's name, each with its path.
-fn checksums_beside(sent: &Stored, file: &NamedFile) -> Vec<(Path, String)> {
+fn checksums_beside(properties: &Json, file: &NamedFile) -> Vec<(Path, String)> {
     let mut parent = file.property.clone();
     parent.pop();
-    let beside = sent.at(&parent).unwrap_or_default().masked();
-    let checksums = beside.as_object().into_iter().flatten().filter(|(name, _)| holds_checksum(name));
+    let beside = parent.get(properties).and_then(Json::as_object);
+    let checksums = beside.into_iter().flatten().filter(|(name, _)| holds_checksum(name));
     checksums
         .filter_map(|(name, value)| Some((parent.key(name.as_str()), value.as_str()?.to_owned())))
         .collect()

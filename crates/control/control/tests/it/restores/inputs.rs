@@ -12,7 +12,7 @@ use std::path::Path;
 
 impl Bench {
     /// Rolls the stack `app` back, and returns the messages that make that incomplete.
-    async fn left_by_rollback(&self, to: OperationId) -> Vec<String> {
+    pub(super) async fn left_by_rollback(&self, to: OperationId) -> Vec<String> {
         let request = RollBack { stack: "app".to_owned(), ..rollback_to(to) };
         let applied = self.world.control.formae.roll_back(&self.world.admin, &request).await.unwrap();
         if let Some(operation) = &applied.operation {

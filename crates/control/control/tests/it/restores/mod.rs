@@ -4,6 +4,7 @@ mod inputs;
 mod reports;
 mod rollbacks;
 mod takeovers;
+mod uploads;
 mod values;
 
 use crate::Paused;
@@ -190,7 +191,7 @@ impl Bench {
 }
 
 fn types(provider: &Arc<ScriptedPlugin>) -> OutsideTypes {
-    let properties = ["name", "value", "uses", "tier"].map(|name| {
+    let properties = ["name", "value", "uses", "tier", "source"].map(|name| {
         let mut property = PropertySchema::new(Kind::Any, "");
         property.hint.create_only = name == "name";
         property.hint.has_provider_default = name == "tier";

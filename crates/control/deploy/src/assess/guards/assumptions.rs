@@ -9,6 +9,7 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::comparison::{ResourceChanges, updated_addresses};
 use crate::describe::changed_parts;
 use crate::observe::drift::DriftFound;
+use crate::shared::file_checksums::Checksums;
 use crate::shared::history::confirmations::later_confirmation;
 use crate::shared::outdated::{Assumptions, Fingerprint, ObjectFingerprints, expected_version};
 use crate::shared::provisional_rows::provisional_row;
@@ -16,14 +17,15 @@ use crate::shared::request::Intent;
 use crate::shared::steps::{changes_state, stack_name};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, ErrorCode, Guard, Json, LookupRule, NativeId, Object, Observation,
-    OperationId, Path, Plan, Planned, PlannedStack, Row, RowId, RowState, StackId, Step, StepId, Stored,
-    TypeRules, digest_of, fingerprint, is_target_stack, same,
+    Action, Catalog as _, Condition, ErrorCode, Guard, InputFile, Json, LookupRule, NativeId, Object,
+    Observation, OperationId, Path, Plan, Planned, PlannedStack, Row, RowId, RowState, StackId, Step, StepId,
+    Stored, TypeRules, digest_of, fingerprint, is_target_stack, same,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_planner::{IgnoredChanges, Reread, baseline};
 use formwork_services::error::ControlError;
+use formwork_services::services::blocking::BlockingPool;
 use formwork_services::services::notifier::some_names;
 use formwork_store_core::{HistoryKey, OperationRecord, Reader};
 use parking_lot::Mutex;
@@ -54,7 +56,7 @@ pub(super) async fn check_sources(
     Ok(())
 }
 
-/// Checks the hash, the history and the objects, which can change until the plan starts. At the submission of a review, it
+/// Checks the hash, the history, the files and the objects, which can change until the plan starts. At the submission of a review, it
 /// records the objects instead.
 ///
 /// # Errors
@@ -67,6 +69,7 @@ pub(super) async fn check(
     let mut observed = Observations::new();
     if let Some(after) = context.options.assumed.after_operation {
         check_history(context, assessment, after).await?;
+        check_files(context).await?;
         observed = check_steps(context, assessment).await?;
     }
     if context.intent == Intent::Review {
@@ -146,6 +149,27 @@ fn check_rows(plan: &Plan, rows: &[Row], assumed: &Assumptions) -> Result<(), Co
             return Err(outdated(&format!(
                 "`{label}`, which the plan uses, changed since the plan was made."
             )));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a file or a folder that a saved plan sends, and does not carry, is not as it was.
+async fn check_files(context: &GuardContext<'_>) -> Result<(), ControlError> {
+    let services = &context.assessor.services;
+    let checksums = Checksums::from_services(services);
+    for InputFile { label, name, path, digest, .. } in
+        context.plan.files.iter().filter(|file| !file.is_carried)
+    {
+        let location = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+        let present = BlockingPool::default().run(|| checksums.digest(&services.key, name, &location)).await;
+        if present.as_ref() != Some(digest) {
+            let change = if present.is_some() { "has changed since the plan was made" } else { "is missing" };
+            let message = format!(
+                "`{name}`, which `{label}` sends, {change}. The plan has only its digest. Put the planned content back, or \
+                 plan again."
+            );
+            return Err(ControlError::new(ErrorCode::PlanOutdated, message));
         }
     }
     Ok(())

@@ -265,6 +265,7 @@ impl World {
             types: types.collect(),
             restore: None,
             order: self.order.clone(),
+            files: Vec::new(),
         }
     }
 

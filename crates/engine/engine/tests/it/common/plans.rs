@@ -70,6 +70,7 @@ impl PlanMaker {
                 types: BTreeMap::from(types),
                 restore: None,
                 order: None,
+                files: Vec::new(),
             },
         }
     }

@@ -1,4 +1,4 @@
-//! Deletes history: finished operations, saved plans and, on request, audit records and old objects.
+//! Deletes history: finished operations, saved plans, unused input files and, on request, audit records and old objects.
 
 use super::{AdminError, Ledger};
 use crate::DeletionRules;
@@ -6,6 +6,7 @@ use crate::sql::schema::{KNOWN_FORMAT, Stage};
 use crate::sql::{SqlTables, params};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult, domain_tx};
+use formwork_store_core::{FileVersions, Record as _, StoredFile};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -44,6 +45,8 @@ pub struct Pruned {
     pub operations: usize,
     /// Saved plans.
     pub saved_plans: usize,
+    /// Input files that none of a resource's last versions has.
+    pub input_files: usize,
     /// Audit records.
     pub audit_records: usize,
     /// Objects, by type. A type without any is left out.
@@ -94,14 +97,16 @@ impl Ledger {
         let operations = self.repeat(|tables| tables.prune_operations(before))?;
         let saved_plans =
             self.repeat(|tables| tables.prune_table("saved_plans", "hash", "created_at", before))?;
+        let input_files = self.repeat(|tables| tables.prune_input_files(before))?;
         let audit_records = if prune.audit {
             self.repeat(|tables| tables.prune_table("audit", "number", "at", before))?
         } else {
             0
         };
-        let pruned = Pruned { operations, saved_plans, audit_records, ..found };
+        let pruned = Pruned { operations, saved_plans, input_files, audit_records, ..found };
         if pruned != Pruned::default() {
             let mut deleted = json!({ "operations": operations, "saved_plans": saved_plans, "audit_records": audit_records });
+            deleted["input_files"] = input_files.into();
             for prunable in rules.prunable_types() {
                 deleted[prunable.counted_as] = pruned.objects_of(prunable.type_name).into();
             }
@@ -172,13 +177,47 @@ const BEFORE_A_GAP: &str = "DELETE FROM history WHERE number IN (\
     WHERE gone.number BETWEEN $1 AND $2 AND NOT EXISTS (SELECT 1 FROM operations o WHERE o.number = gone.number)) \
     AND (key LIKE 'created/%' OR key LIKE 'property/%' OR key LIKE 'earlier/%' OR key LIKE 'unindexed/%')";
 
+/// The condition that `v` lists the input files of a row which has been gone since before `$1`. An unfinished operation may
+/// still create that row.
+fn is_of_gone_row() -> String {
+    format!(
+        "v.type = '{}' AND v.updated_at < $1 \
+         AND NOT EXISTS (SELECT 1 FROM rows r WHERE r.id = substr(v.id, {}) AND r.live = 1) \
+         AND NOT EXISTS (SELECT 1 FROM operations WHERE finished_at IS NULL)",
+        FileVersions::TYPE,
+        FileVersions::ID_PREFIX.len() + 1
+    )
+}
+
+/// The input files `f` that no other list has.
+fn unused_files() -> String {
+    format!(
+        "FROM objects f WHERE f.type = '{}' AND NOT EXISTS \
+         (SELECT 1 FROM object_links l JOIN objects v ON v.id = l.from_id WHERE l.to_id = f.id AND NOT ({}))",
+        StoredFile::TYPE,
+        is_of_gone_row()
+    )
+}
+
 impl SqlTables<'_> {
-    /// Counts the operations, saved plans and, with `audit`, audit records that pruning would delete.
+    /// Deletes the lists of the rows that are gone, and one batch of unused input files. Returns the number of files.
+    fn prune_input_files(&mut self, before: Timestamp) -> StoreResult<usize> {
+        let mut delete = |sql: String| -> StoreResult<usize> {
+            let ids = self.all(&sql, params![before], |row| Ok(row.text(0)?.to_owned()))?;
+            ids.iter().try_for_each(|id| self.delete_object(id).map(drop))?;
+            Ok(ids.len())
+        };
+        delete(format!("SELECT v.id FROM objects v WHERE {}", is_of_gone_row()))?;
+        delete(format!("SELECT f.id {} LIMIT {OPERATIONS}", unused_files()))
+    }
+
+    /// Counts the operations, saved plans, input files and, with `audit`, audit records that pruning would delete.
     fn prunable(&mut self, before: Timestamp, audit: bool) -> StoreResult<Pruned> {
         let mut count = |from: &str| self.count(&format!("SELECT COUNT(*) {from}"), params![before]);
         Ok(Pruned {
             operations: count(PRUNABLE)?,
             saved_plans: count("FROM saved_plans WHERE created_at < $1")?,
+            input_files: count(&unused_files())?,
             audit_records: if audit { count("FROM audit WHERE at < $1")? } else { 0 },
             ..Pruned::default()
         })

@@ -299,6 +299,7 @@ impl ObjectMove<'_> {
             types: BTreeMap::new(),
             restore: None,
             order: None,
+            files: Vec::new(),
         };
         let hash = plan.hash();
         let mut prepared = PreparedPlan::new(Arc::new(plan), hash, rows);

@@ -1,10 +1,13 @@
-//! Reads the checksums of files and directories on the machine that runs the plugins.
+//! Reads files and directories, and their checksums, on the machine that runs the plugins.
 //!
 //! A caller chooses the paths, and this process is not confined. So it stays out of the places that plugins must not read.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use formwork_core_model::{FileContent, InstanceKey, Secret};
 use formwork_plugin::HostPaths;
+use formwork_sandbox::Sandbox;
+use formwork_services::services::Services;
 use md5::Md5;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -26,27 +29,62 @@ const MAX_TOTAL_BYTES: u64 = 4 << 30;
 const ENTRY_BYTES: u64 = 16 << 10;
 
 /// Reads the checksums of one plan.
-pub(super) struct Checksums {
+pub struct Checksums {
     paths: HostPaths,
+    /// That of providers, on a server.
+    sandbox: Option<Sandbox>,
     bytes_left: AtomicU64,
     /// Many resources may name one file.
     known: Mutex<HashMap<PathBuf, Option<Vec<u8>>>>,
 }
 
 impl Checksums {
-    pub(super) fn new(paths: HostPaths) -> Self {
-        Self { paths, bytes_left: AtomicU64::new(MAX_TOTAL_BYTES), known: Mutex::default() }
+    fn new(paths: HostPaths) -> Self {
+        Self { paths, sandbox: None, bytes_left: AtomicU64::new(MAX_TOTAL_BYTES), known: Mutex::default() }
+    }
+
+    /// A reader with the limits of this machine's providers.
+    pub fn from_services(services: &Services) -> Self {
+        let Some(host) = &services.host else { return Self::new(HostPaths::default()) };
+        Self { sandbox: host.policy.clone().map(Sandbox::new), ..Self::new(host.unreadable()) }
+    }
+
+    /// The keyed digest of the file or directory that a property names. `None` if it is missing or private.
+    pub fn digest(&self, key: &InstanceKey, name: &str, location: &Path) -> Option<String> {
+        Some(keyed(key, name, &self.fingerprint(location)?))
+    }
+
+    /// The [digest](Self::digest) that a file with this content has.
+    pub fn digest_of_content(key: &InstanceKey, name: &str, content: &FileContent) -> String {
+        keyed(key, name, &Sha256::digest(content.expose()))
+    }
+
+    /// Whether an unchanged file or directory has the same digest again.
+    pub fn is_comparable(&self, location: &Path) -> bool {
+        location.is_file() || self.sha256(location).is_some()
+    }
+
+    /// The bytes of a regular file, unless they are more than `limit`. A provider will get them, so they are read in its
+    /// sandbox.
+    pub fn content(&self, location: &Path, limit: usize) -> Option<FileContent> {
+        self.metadata(location).filter(|metadata| metadata.is_file() && metadata.len() <= limit as u64)?;
+        let read = || {
+            let mut bytes = Vec::new();
+            File::open(location)?.take(limit as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+        };
+        let bytes = self.sandbox.as_ref().map_or_else(read, |sandbox| sandbox.run(read)).ok()?;
+        (bytes.len() <= limit).then(|| Secret::new(bytes).into())
     }
 
     /// The SHA-256 of a file, or of the names and files in a directory. `None` if it is missing, private, unreadable or too large.
-    pub(super) fn sha256(&self, root: &Path) -> Option<Vec<u8>> {
+    fn sha256(&self, root: &Path) -> Option<Vec<u8>> {
         let mut known = self.known.lock();
         known.entry(root.to_owned()).or_insert_with(|| self.read::<Sha256>(root)).clone()
     }
 
     /// A value that differs if the content does. A file that is too large to read is known by its length and the time of its
     /// last write. Such a directory never equals an earlier one. `None` if the path is missing or private.
-    pub(super) fn fingerprint(&self, root: &Path) -> Option<Vec<u8>> {
+    fn fingerprint(&self, root: &Path) -> Option<Vec<u8>> {
         self.sha256(root).or_else(|| {
             let metadata = self.metadata(root)?;
             let written = metadata.modified().ok().filter(|_| metadata.is_file());
@@ -55,7 +93,7 @@ impl Checksums {
     }
 
     /// Whether a text is the SHA-256 or the MD5 of a file, in hexadecimal or Base64.
-    pub(super) fn is_of(&self, text: &str, file: &Path) -> bool {
+    pub fn is_of(&self, text: &str, file: &Path) -> bool {
         let spells = |sum: Vec<u8>| {
             let mut hex = String::new();
             for byte in &sum {
@@ -90,14 +128,16 @@ impl Checksums {
         Some(hasher.finalize().to_vec())
     }
 
-    /// The regular files at or below a path with their lengths, in order, apart from the private ones.
+    /// The regular files at or below a path with their lengths, in order, apart from the private ones and plan files.
     fn files_in(&self, root: &Path) -> Option<Vec<(PathBuf, u64)>> {
         let mut files = Vec::new();
         let mut open = vec![(root.to_owned(), fs::metadata(root).ok()?)];
         let mut entries = 0;
         while let Some((path, metadata)) = open.pop() {
             if metadata.is_file() {
-                files.push((path, metadata.len()));
+                if path == root || !is_plan_file(&path) {
+                    files.push((path, metadata.len()));
+                }
             } else if metadata.is_dir() && !path.ends_with(".git") {
                 for entry in fs::read_dir(&path).ok()? {
                     entries += 1;
@@ -126,6 +166,18 @@ impl Checksums {
         let left = self.bytes_left.load(Ordering::Relaxed).checked_sub(bytes);
         left.inspect(|left| self.bytes_left.store(*left, Ordering::Relaxed)).is_some()
     }
+}
+
+/// It covers the name too, so that nobody can test a guess of one file with another.
+fn keyed(key: &InstanceKey, name: &str, checksum: &[u8]) -> String {
+    key.digest(&[format!("file:{name}:").as_bytes(), checksum].concat()).short()
+}
+
+/// Whether a file is a saved plan. One that is written into a folder of its own inputs must not outdate itself.
+fn is_plan_file(path: &Path) -> bool {
+    const START: &[u8] = b"{\n  \"formwork_plan";
+    let mut start = [0; START.len()];
+    File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == START
 }
 
 #[cfg(test)]

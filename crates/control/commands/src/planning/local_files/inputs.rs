@@ -1,0 +1,177 @@
+//! Makes the files that a plan sends its inputs. It carries the bytes of uploads, and has only the digests of the others.
+
+use super::{LocalFiles, NamedFile, checksums_beside, output_of};
+use formwork_core_model::group::RESOURCES;
+use formwork_core_model::{Action, FileContent, InputFile, Plan, Planned, Row, RowId, Step};
+use formwork_deploy::shared::file_checksums::Checksums;
+use formwork_planner::PlanOutput;
+use formwork_secret::for_each_text;
+use formwork_services::error::ControlError;
+use formwork_services::services::blocking::BlockingPool;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
+
+/// The most bytes that a plan carries. The limit of a plan file has room for them.
+const MAX_CARRIED_BYTES: usize = 128 << 20;
+
+/// A file that a step sends.
+struct SentFile {
+    /// The step's index.
+    step: usize,
+    file: NamedFile,
+    /// Its digest in a declaration that was rebuilt from a row.
+    declared: Option<String>,
+    /// Whether a step of the same plan is known to write it.
+    is_written: bool,
+}
+
+impl LocalFiles<'_> {
+    /// Lists the inputs of a plan, and gives each step the digests of its files. An undo sends the stored files of its
+    /// declarations. `carried` has the files that an approved plan was shown with, and gets those of this one.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(crate) async fn record(
+        &self,
+        output: &mut PlanOutput,
+        is_undo: bool,
+        carried: &mut BTreeMap<PathBuf, FileContent>,
+    ) -> Result<(), ControlError> {
+        let PlanOutput { plan, attachments, .. } = output;
+        let shown = std::mem::take(carried);
+        let mut room = MAX_CARRIED_BYTES;
+        for SentFile { step, file, declared, is_written } in self.sent_files(plan) {
+            let is_uploaded = self.is_uploaded(&plan.steps[step].type_name, &file);
+            let mut content = match declared {
+                Some(digest) if is_undo && is_uploaded => self.stored(&digest).await?,
+                _ => None,
+            };
+            if is_written && content.is_none() {
+                continue;
+            }
+            let read = || {
+                let is_input = content.is_some() || self.is_input(plan, &plan.steps[step], &file);
+                if is_input && is_uploaded && content.is_none() {
+                    let known = carried.get(&file.location).or(shown.get(&file.location)).cloned();
+                    content = known.or_else(|| self.checksums.content(&file.location, room));
+                    if let Some(content) = &content
+                        && carried.insert(file.location.clone(), content.clone()).is_none()
+                    {
+                        room = room.saturating_sub(content.expose().len());
+                    }
+                }
+                let digest = match &content {
+                    Some(content) => Checksums::digest_of_content(&self.services.key, &file.name, content),
+                    None => self.digest(&file)?,
+                };
+                Some((digest, is_input))
+            };
+            let Some((digest, is_input)) = BlockingPool::default().run(read).await else { continue };
+            let step = &mut plan.steps[step];
+            step.metadata.files.insert(file.property.pointer(), digest.clone());
+            if is_input {
+                let is_carried = content.is_some();
+                attachments.files.extend(content.map(|content| (digest.clone(), content)));
+                let path = self.path(&step.target.name, &file.name);
+                plan.files.push(InputFile {
+                    label: step.label.clone(),
+                    name: file.name,
+                    path,
+                    digest,
+                    is_carried,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The files that the steps send. Each step keeps only the digests of its other files.
+    fn sent_files(&self, plan: &mut Plan) -> Vec<SentFile> {
+        let with_files = self.rows.iter().filter(|row| !row.declared_metadata().files.is_empty());
+        let stored: HashMap<&RowId, _> =
+            with_files.map(|row| (&row.id, &row.declared_metadata().files)).collect();
+        let mut sent = Vec::new();
+        let mut written = HashSet::new();
+        for (index, step) in plan.steps.iter_mut().enumerate() {
+            let is_write = matches!(step.action, Action::Create | Action::Update | Action::Replace);
+            let declared = step.metadata.files.clone();
+            if (is_write || step.action == Action::Record)
+                && declared.is_empty()
+                && let Some(files) = step.row.existing().and_then(|id| stored.get(id))
+            {
+                step.metadata.files.clone_from(files);
+            }
+            // A data source that is read during the apply may write an archive.
+            let runs = is_write || step.action == Action::Read;
+            let Some(properties) = step.after.as_ref().filter(|_| runs).map(Planned::masked) else {
+                continue;
+            };
+            written.extend(self.written(&step.type_name, &step.target.name, &properties));
+            if !is_write {
+                continue;
+            }
+            let named = self.named(&step.type_name, &step.target.name, &properties);
+            let (fresh, kept): (Vec<_>, Vec<_>) =
+                named.into_iter().partition(|file| self.sends(step, &file.property));
+            step.metadata
+                .files
+                .retain(|pointer, _| kept.iter().any(|file| file.property.pointer() == *pointer));
+            for file in fresh {
+                let declared = declared.get(&file.property.pointer()).cloned();
+                sent.push(SentFile { step: index, file, declared, is_written: false });
+            }
+        }
+        for sent in &mut sent {
+            sent.is_written = written.contains(&sent.file.location);
+        }
+        sent
+    }
+
+    /// Whether the present content of a file is the one to send. It is not if the apply may build the file first, unless the
+    /// step declares that content's checksum.
+    fn is_input(&self, plan: &Plan, step: &Step, file: &NamedFile) -> bool {
+        let has_checksum = || {
+            let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
+            checksums_beside(&properties, file)
+                .iter()
+                .any(|(_, text)| self.checksums.is_of(text, &file.location))
+        };
+        if !file.location.exists() {
+            // An approved plan may have been shown with it.
+            return self.is_uploaded(&step.type_name, file);
+        }
+        self.checksums.is_comparable(&file.location)
+            && (!self.may_be_built(plan, step, file) || has_checksum())
+    }
+
+    /// Whether the step's own module writes a file, or a step that it waits for may. That is a module, a step that mentions the
+    /// file's name, or any under `dependsOn`.
+    fn may_be_built(&self, plan: &Plan, step: &Step, file: &NamedFile) -> bool {
+        let file_name = file.location.file_name().unwrap_or_default().to_string_lossy();
+        let mentions_it = |other: &Step| {
+            let mut is_mentioned = false;
+            let properties = other.after.as_ref().map(Planned::masked).unwrap_or_default();
+            for_each_text(&properties, &mut |text| is_mentioned |= text.contains(&*file_name));
+            is_mentioned && self.catalog.hints().upload(&other.type_name).is_none()
+        };
+        let has_depends_on = !step.metadata.lifecycle().depends_on.is_empty();
+        let runs = |other: &&Step| other.action.has_effect() || other.action == Action::Read;
+        let mut earlier = plan.steps.iter().filter(runs).filter(|other| step.references.contains(&other.row));
+        earlier.any(|other| has_depends_on || self.catalog.is_group(&other.type_name) || mentions_it(other))
+            || self.is_written_inside(step, file)
+    }
+
+    /// Whether an object or a data source in the step's module has written a file.
+    fn is_written_inside(&self, step: &Step, file: &NamedFile) -> bool {
+        let is_own = |row: &&Row| Some(&row.id) == step.row.existing();
+        if !self.catalog.is_group(&step.type_name) {
+            return false;
+        }
+        let object = self.rows.iter().find(is_own).and_then(|row| row.current.as_ref());
+        let answered = object.map(|object| object.echo.masked()).unwrap_or_default();
+        let objects = answered[RESOURCES].as_object().into_iter().flatten();
+        let mut names =
+            objects.filter_map(|(_, attributes)| output_of(attributes, attributes.get("content").is_some()));
+        names.any(|name| self.locate(&step.target.name, name) == file.location)
+    }
+}
