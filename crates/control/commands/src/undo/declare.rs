@@ -3,6 +3,7 @@
 use super::adjustment::{Adjustment, Adjustments};
 use super::change::{Change, Changes, UndoAction};
 use super::{Extent, Undoer, secrets, values};
+use crate::planning::generators::texts::properties_with_texts;
 use crate::records::from_rows::{by_id, rebuild_declaration, without_former_references};
 use formwork_core_model::{Catalog as _, Label, PlanOverrides, ResourceDesired, Row, StackId, Subject};
 use formwork_forma_model::Annotations;
@@ -47,7 +48,16 @@ impl Undoer<'_> {
                     ..PlanOverrides::default()
                 };
                 let adjustment = values::return_values(&mut resource, change, object, &services.catalog);
-                if let Some(reason) = self.return_secrets(&mut resource, change, &stated) {
+                let with_texts = properties_with_texts(
+                    services,
+                    self.project,
+                    row,
+                    &change.now,
+                    &resource.properties,
+                    &known,
+                )
+                .await?;
+                if let Some(reason) = self.return_secrets(&mut resource, change, &stated, &with_texts) {
                     has_left |= change.leave(reason);
                 }
                 adjustment

@@ -1,5 +1,5 @@
-//! The secrets in an undo. A value that has become secret stays so. The history has only digests, so a changed secret keeps its
-//! value unless it can be [recovered](Undoer::recover). A resource with a changed text around a secret then stays as a whole.
+//! The secrets in an undo. A value that has become secret stays so. The history has texts, but only digests of secrets, so a changed
+//! one keeps its value unless it can be [recovered](Undoer::recover). If it is more than a secret, its resource stays as a whole.
 
 use super::Undoer;
 use super::change::{Change, Changes, Reason, StayCause, UndoAction};
@@ -31,28 +31,26 @@ pub(super) struct EarlierSecrets {
 
 impl Undoer<'_> {
     /// Gives an earlier declaration its secrets, and notes those that keep their values. Returns why the resource must stay, if
-    /// one can do neither.
+    /// one can do neither. `with_texts` has its properties with their stored texts.
     pub(super) fn return_secrets(
         &self,
         resource: &mut ResourceDesired,
         change: &mut Change,
         stated: &StatedSecrets,
+        with_texts: &Expr,
     ) -> Option<Reason> {
         // Its earlier object was never written.
         if !change.applied.replacements.is_empty() && !change.has_lost_object() {
             return None;
         }
-        let mut own = own_secrets(&resource.properties, &change.earlier()?.sent);
-        // A text that is declared as before follows its references.
-        let kept_texts = change.then.as_ref()?.texts_kept_by(change.now.declared_metadata());
-        own.retain(|(path, _)| !kept_texts.contains(path));
+        let own = own_secrets(&resource.properties, &change.earlier()?.sent);
         change.kept.settings = sent(&change.now).is_some_and(|present| keep_settings(resource, present));
         let mut kept = self.keep_secrecy(resource, change, stated);
         if !change.may_be_written() {
             return None;
         }
         for (path, digest) in own {
-            if let Some(value) = self.recover(change, &path, digest) {
+            if let Some(value) = self.recover(change, &path, digest).or_else(|| text_at(with_texts, &path)) {
                 resource.properties = with_value(&resource.properties, &path, Some(value));
             } else if !self.is_still_sent(change, &path, digest) {
                 if let Some(text) = self.why_not_kept(change, &path, digest) {
@@ -66,7 +64,7 @@ impl Undoer<'_> {
         None
     }
 
-    /// The declaration of the earlier secret that has this path and digest. This is the one place at which an undo recovers one.
+    /// The declaration of the earlier secret that has this path and digest. It is among those that the command has collected.
     fn recover(&self, change: &Change, path: &Path, digest: Digest) -> Option<Expr> {
         let plaintext = |digest: Digest| {
             Some(Expr::Leaf(ExprLeaf::Secret(self.secrets.plaintexts.get(&digest.hex())?.clone())))
@@ -251,6 +249,13 @@ fn present_digest(change: &Change, path: &Path, key: &InstanceKey) -> Option<Dig
 fn secret_at(sent: &Stored, path: &Path) -> Option<Digest> {
     let Stored::Leaf(leaf) = sent.at(path)? else { return None };
     own_digest(&leaf)
+}
+
+/// The string with references that a declaration has at a path.
+pub(super) fn text_at(declared: &Expr, path: &Path) -> Option<Expr> {
+    declared
+        .at(path)
+        .filter(|value| matches!(value, Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))))
 }
 
 /// The secrets of a declaration that was rebuilt from `sent`, and that therefore keeps their present values.

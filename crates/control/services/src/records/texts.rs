@@ -94,7 +94,7 @@ pub async fn earlier_texts(
     services: &Services,
     project: &ProjectId,
     then: &Row,
-    now: Option<&Row>,
+    now: &Row,
 ) -> Result<EarlierTexts, ControlError> {
     if let Some(texts) = present_texts(services, then).await? {
         return Ok(EarlierTexts { texts, has_later_secret: false });
@@ -105,13 +105,11 @@ pub async fn earlier_texts(
     let kept = sealed.and_then(|sealed| open(&services.key, &history_place(then, &slot), &sealed));
 
     let mut secrets = BTreeMap::new();
-    if let Some(now) = now {
-        for text in present_texts(services, now).await?.unwrap_or_default() {
-            text.with_secrets(project, |secret| {
-                secrets.insert(digest_of(&services.key, secret).hex(), Secret::new(secret.clone()));
-                Some(Json::Null)
-            });
-        }
+    for text in present_texts(services, now).await?.unwrap_or_default() {
+        text.with_secrets(project, |secret| {
+            secrets.insert(digest_of(&services.key, secret).hex(), Secret::new(secret.clone()));
+            Some(Json::Null)
+        });
     }
     let mut later: Vec<&String> = secrets.keys().collect();
     let mut secret_of = |digest: &Json| {

@@ -10,9 +10,9 @@ use formwork_rig::TestPostgres;
 use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::{
-    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, Record as _,
-    RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit,
-    is_restored,
+    Begin, DomainTx, HistoryEntry, HistoryKey, Incomplete, InstanceRecord, NewObject, PostgresOptions,
+    PostgresStore, Record as _, RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore,
+    Store, TakenOver, Unit, is_restored,
 };
 use rusqlite::types::Value;
 use serde_json::json;
@@ -303,6 +303,24 @@ fn rotation_leaves_no_value_under_the_old_key() {
     let newest = key(3).inherit(&record.inheritance.unwrap()).unwrap();
     let slots = place.runtime.block_on(place.open("second").reader().row_slots(&"a".into())).unwrap();
     assert_eq!(newest.open(b"record", &slots[0].1).unwrap().expose(), b"row");
+}
+
+#[test]
+fn rotation_covers_the_texts_in_the_history_and_none_of_its_values() {
+    let place = Place::new();
+    let keys = ["texts", "property"].map(|kind| HistoryKey::new(kind, "a", ""));
+    let body = json!({ "value": given::sealed("history") });
+    let history = keys.iter().map(|key| HistoryEntry::new(key.clone(), body.clone())).collect();
+    let begin = Begin { history, ..given::begin("late", &["u"]) };
+    place.runtime.block_on(given::begun(&place.filled("first"), begin));
+    place.ledger("second").restore(place.backup("first").as_slice(), None).unwrap();
+    place.ledger("second").rotate_key(&key(1), &key(2)).unwrap();
+
+    let store = place.open("second");
+    let is_unchanged = keys.map(|key| {
+        place.runtime.block_on(store.reader().history_of(&given::id("late"), &key)).unwrap().unwrap() == body
+    });
+    assert_eq!(is_unchanged, [false, true]);
 }
 
 #[test]

@@ -6,7 +6,7 @@
 
 use super::{key_of_resource, key_of_row, references, referent};
 use crate::planning::FormaPlanInput;
-use crate::records::from_rows::{expression, names, point_at, relabel};
+use crate::records::from_rows::{Rows, expression, names, point_at, relabel};
 use crate::records::stacks::name_of_stack;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
@@ -15,13 +15,13 @@ use formwork_core_model::{
     StoredLeaf, Tree, Visibility, digest_of,
 };
 use formwork_deploy::shared::secrets::is_secret;
-use formwork_deploy::shared::secrets::kept_secrecy::rewritten;
+use formwork_deploy::shared::secrets::kept_secrecy::{rewritten, sent, with_secret_text};
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::from_stored;
-use formwork_forma_model::wire;
+use formwork_forma_model::{secret, wire};
 use formwork_planner::is_placeholder;
 use formwork_services::error::ControlError;
-use formwork_services::records::texts::{StoredText, present_texts};
+use formwork_services::records::texts::{EarlierTexts, StoredText, earlier_texts, present_texts};
 use formwork_services::services::Services;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
@@ -208,7 +208,8 @@ pub(super) async fn restore_texts(
         if !keeps || row.declared_metadata().texts_slot().is_none() {
             continue;
         }
-        match texts_of(services, &project, row, &addresses).await? {
+        let texts = present_texts(services, row).await?.unwrap_or_default();
+        match read_texts(services, &project, row, texts, &addresses, &Rows::new()).await? {
             Some(texts) => {
                 resource.properties = restored(&resource.properties, &Path::root(), &texts, &object.sent);
                 is_restored = true;
@@ -227,32 +228,50 @@ pub(super) async fn restore_texts(
     Ok(is_restored)
 }
 
-/// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
+/// A declaration that was rebuilt from a version of a row, with that version's texts in place of their placeholders. `now` is the
+/// present row of its resource. `known` has the versions of the rows that it refers to.
 pub(crate) async fn properties_with_texts(
     services: &Services,
     project: &ProjectId,
     row: &Row,
+    now: &Row,
     declared: &Expr,
+    known: &Rows<'_>,
 ) -> Result<Expr, ControlError> {
     let addresses = PlannedAddresses { declared: BTreeMap::new(), reconciled: BTreeSet::new() };
-    Ok(match (texts_of(services, project, row, &addresses).await?, &row.current) {
-        (Some(texts), Some(object)) => restored(declared, &Path::root(), &texts, &object.sent),
-        _ => declared.clone(),
-    })
+    let EarlierTexts { texts, has_later_secret } = earlier_texts(services, project, row, now).await?;
+    let texts = read_texts(services, project, row, texts, &addresses, known).await?;
+    let (Some(mut texts), Some(earlier)) = (texts, sent(row)) else { return Ok(declared.clone()) };
+    // A literal may have been marked as secret since, alone or with its whole string. Only an edit of the source lifts that.
+    for (text, value) in &mut texts {
+        let present = sent(now).and_then(|present| present.at(&text.path));
+        if has_later_secret || matches!(present, Some(Stored::Leaf(StoredLeaf::Sealed { .. }))) {
+            *value = secret(with_secret_text(value));
+        }
+    }
+    Ok(restored(declared, &Path::root(), &texts, earlier))
 }
 
-/// The texts of a row, whose references name their resources as the plan does. `None` if one of those is gone.
-async fn texts_of(
+/// Parses the texts of a row, so that their references name their resources as the plan does. `None` if one of those is gone.
+async fn read_texts(
     services: &Services,
     project: &ProjectId,
     row: &Row,
+    texts: Vec<StoredText>,
     addresses: &PlannedAddresses,
+    known: &Rows<'_>,
 ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
-    let Some(texts) = present_texts(services, row).await? else { return Ok(None) };
+    if texts.is_empty() {
+        return Ok(None);
+    }
     // The referred resources may have been renamed or moved since the texts were stored.
     let mut referred = Vec::new();
     for id in &row.references {
-        if let Some(row) = services.reader.row(id).await?.filter(Row::is_live) {
+        let found = match known.get(id) {
+            Some(version) => Some(Row::clone(version)),
+            None => services.reader.row(id).await?,
+        };
+        if let Some(row) = found.filter(Row::is_live) {
             referred.push((StackKey::new(project.clone(), name_of_stack(services, &row.stack).await?), row));
         }
     }

@@ -4,11 +4,11 @@ use super::Restorer;
 use crate::planning::generators::texts::properties_with_texts;
 use crate::planning::local_files::{LocalFiles, Resend};
 use crate::records::from_rows::{by_id, rebuild_declaration};
-use crate::undo::secrets::{EarlierSecrets, drifted_secret, is_unchanged, own_secrets};
+use crate::undo::secrets::{EarlierSecrets, drifted_secret, is_unchanged, own_secrets, text_at};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
-    Action, Catalog as _, Expr, ExprLeaf, Json, Observation, Path, Planned, PlannedLeaf, Row, RowId, Secret,
-    Step, StepId, Stored, digest_of,
+    Action, Catalog as _, Json, Observation, Path, Planned, PlannedLeaf, Row, RowId, Secret, Step, StepId,
+    Stored, digest_of,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::prepare::PreparedPlan;
@@ -58,18 +58,16 @@ impl Restorer {
                     replaced.iter().filter_map(|(path, _)| drifted_secret(&object.echo, properties, path)),
                 );
             }
-            if row.declared_metadata().texts_slot().is_some() {
-                let with_texts =
-                    properties_with_texts(&self.services, &plan.project, row, &resource.properties).await?;
-                for (path, digest) in &replaced {
-                    if let Some(text @ Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) =
-                        with_texts.at(path)
-                    {
-                        secrets.texts.insert(digest.hex(), Secret::new(wire::write_value(&text)));
-                    }
+            // The history will lack the secrets that are written in a text.
+            let with_texts =
+                properties_with_texts(&self.services, &plan.project, row, row, &resource.properties, &known)
+                    .await?;
+            for (path, digest) in &replaced {
+                if let Some(text) = text_at(&with_texts, path) {
+                    secrets.texts.insert(digest.hex(), Secret::new(wire::write_value(&text)));
                 }
-                replaced.retain(|(_, digest)| !secrets.texts.contains_key(&digest.hex()));
             }
+            replaced.retain(|(_, digest)| !secrets.texts.contains_key(&digest.hex()));
             // The request may still declare the same value.
             for (_, digest) in &replaced {
                 if let Some(value) = declared.get(&digest.hex()) {

@@ -25,7 +25,7 @@ impl Bench {
 }
 
 /// Some things, of which the first uses a value.
-fn using(all: &str, value: Json) -> Json {
+pub(super) fn using(all: &str, value: Json) -> Json {
     with(things(all), "/Resources/0/Properties/uses", value)
 }
 
@@ -33,7 +33,7 @@ fn uploading(all: &str, source: &Path) -> Json {
     using(all, json!({ "source": source }))
 }
 
-fn reference(label: &str, property: &str) -> Json {
+pub(super) fn reference(label: &str, property: &str) -> Json {
     json!({ "$res": true, "$label": label, "$type": THING, "$stack": "app", "$property": property })
 }
 

@@ -4,6 +4,7 @@ mod inputs;
 mod reports;
 mod rollbacks;
 mod takeovers;
+mod texts;
 mod uploads;
 mod values;
 
