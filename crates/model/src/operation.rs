@@ -101,7 +101,7 @@ pub struct OperationRecord {
     /// Why it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
-    /// Whether it is a rollback whose plan cannot return every resource.
+    /// Whether its plan leaves a part of the request undone, as that of an incomplete rollback does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_incomplete: bool,
 }

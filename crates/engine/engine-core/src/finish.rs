@@ -129,14 +129,15 @@ fn with_dropped_values(progress: &Progress, leaks: Option<Failure>) -> Option<Fa
         .steps
         .iter()
         .filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
-    let messages =
-        writes.filter_map(|step| dropped_message(step, progress.row_of(step.id)?.current.as_ref()?));
-    let messages: BTreeSet<String> = messages.take(MAX_LISTED_FAILURES).collect();
+    let dropped = writes.filter_map(|step| {
+        Some((step.id, dropped_message(step, progress.row_of(step.id)?.current.as_ref()?)?))
+    });
+    let (steps, messages): (Vec<StepId>, BTreeSet<String>) = dropped.take(MAX_LISTED_FAILURES).unzip();
     if messages.is_empty() {
         return leaks;
     }
     let mut failure = leaks.unwrap_or_else(|| Failure::new(ErrorCode::Unknown, "The deploy is incomplete."));
-    failure.meta.get_or_insert_with(|| json!({}))["dropped_values"] = messages.len().into();
+    failure.meta.get_or_insert_with(|| json!({}))["dropped_values"] = json!(steps);
     failure.message = format!("{} {}", failure.message, Vec::from_iter(messages).join(" "));
     Some(failure)
 }

@@ -48,7 +48,7 @@ pub struct BeginRequest {
     pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
     /// The note of the operation's first event.
     pub note: Option<String>,
-    /// Whether it is a rollback whose plan cannot return every resource.
+    /// Whether its plan leaves a part of the request undone, as that of an incomplete rollback does.
     pub is_incomplete: bool,
     /// Its history entries.
     pub history: Vec<HistoryEntry>,

@@ -30,7 +30,7 @@ pub struct CommandStatus {
     pub source: String,
     /// Who asked for it.
     pub subject: String,
-    /// Its state. An incomplete rollback or restore has failed.
+    /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed.
     #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled)$")]
     pub state: String,
     /// When it began.
@@ -82,7 +82,7 @@ pub struct CommandUpdate {
     pub address: Option<String>,
     /// The action (`create`, `update`, `replace`, `delete`, …).
     pub operation: String,
-    /// The state of that action. A resource that a rollback or a restore has not returned is `Left`.
+    /// The state of that action. A resource that an incomplete command has not brought to the requested state is `Left`.
     #[schema(pattern = "^(NotStarted|InProgress|Success|Failed|Rejected|Canceled|Undone|Left)$")]
     pub state: String,
     /// The provider's id.

@@ -411,5 +411,8 @@ fn an_incomplete_rollback_fails_also_through_a_review() {
 
     assert!(stderr.contains("`url.secretContent` is not rolled back"), "{stderr}");
     assert!(stderr.contains("rollback: incomplete"), "{stderr}");
+    let history = team.by(&team.bob, "history --max-results 1 --output-layout detailed").ok().stdout;
+    assert!(history.contains(", Failed") && history.contains("The rollback is incomplete."), "{history}");
+    assert!(history.lines().any(|line| line.contains(" url ") && line.contains(" Left ")), "{history}");
     assert_eq!(content(&team.home, "a").as_deref(), Some("one"));
 }

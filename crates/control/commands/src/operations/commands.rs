@@ -241,7 +241,7 @@ impl Operations {
             if in_detail || !is_as_planned {
                 match self.add_outcomes(principal, &mut view, &about).await {
                     Err(error) if !in_detail => {
-                        tracing::warn!(?error, "an operation is listed without its outcomes")
+                        tracing::warn!(?error, "an operation is listed without its outcomes");
                     }
                     added => added?,
                 }
@@ -281,9 +281,16 @@ impl Operations {
         {
             left.extend(report.resources.into_iter().filter(|resource| !resource.outcome.is_undone()));
         }
-        if !left.is_empty() && view.record.status == OperationStatus::Succeeded {
-            let message = format!("The {} is incomplete: some resources are left.", view.name);
-            view.record.failure.get_or_insert(Failure::new(ErrorCode::CannotRollBack, message));
+        if (view.record.is_incomplete || !left.is_empty()) && view.record.status == OperationStatus::Succeeded
+        {
+            let code = match view.name {
+                "apply" => ErrorCode::ValueDropped,
+                "destroy" => ErrorCode::DestroyIncomplete,
+                _ => ErrorCode::CannotRollBack,
+            };
+            view.record
+                .failure
+                .get_or_insert(Failure::new(code, format!("The {} is incomplete.", view.name)));
             view.state = CommandState::Failed;
         }
         updates.extend(left.into_iter().map(|resource| ResourceUpdate::left(view.name, resource)));

@@ -26,7 +26,7 @@ pub enum CommandState {
     Canceling,
     /// All of it was done.
     Success,
-    /// It ended with an error, or it is an undo that has left something.
+    /// It ended with an error, or it has left a part of its request undone.
     Failed,
     /// It was canceled. A stack's part may also have been stopped or undone after the failure of another.
     Canceled,
@@ -81,7 +81,7 @@ pub enum UpdateState {
     Canceled,
     /// It succeeded, and was undone after a failure.
     Undone,
-    /// A rollback or a restore has not returned the resource to its earlier state.
+    /// The resource is not as requested, although no step has failed. An undo may have been unable to return it.
     Left,
 }
 
@@ -109,7 +109,7 @@ impl UpdateState {
 /// The outcome of one step, or of one object in a group's step.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ResourceUpdate {
-    /// Its step; `None` for a resource that an undo has left.
+    /// Its step; `None` for a resource that the plan leaves.
     pub step: Option<StepId>,
     /// Its row, once the step has an event.
     pub row: Option<RowId>,
@@ -144,7 +144,7 @@ pub struct ResourceUpdate {
 }
 
 impl ResourceUpdate {
-    /// The entry for a resource that the undo `command` has not returned.
+    /// The entry for a resource that a command could not bring to the requested state.
     pub(super) fn left(command: &'static str, resource: RestoredResource) -> Self {
         Self {
             stack: resource.stack,
@@ -176,11 +176,11 @@ pub(super) fn updates(
 ) -> Vec<ResourceUpdate> {
     let mut of_step: BTreeMap<StepId, Vec<&Event>> = BTreeMap::new();
     let mut replacements = BTreeSet::new();
-    let mut has_succeeded = false;
+    let mut success = None;
     for event in events {
         let is_success = event.status == EventStatus::Succeeded;
         let Some(subject) = &event.subject else {
-            has_succeeded |= is_success;
+            success = is_success.then_some(event);
             continue;
         };
         of_step.entry(subject.step).or_default().push(event);
@@ -191,12 +191,14 @@ pub(super) fn updates(
     let replaced: BTreeSet<&RowRef> =
         replacements.iter().filter_map(|id| Some(&plan.step(*id)?.row)).collect();
     let unstarted = match state {
-        _ if has_succeeded => UpdateState::Unchanged,
+        _ if success.is_some() => UpdateState::Unchanged,
         CommandState::Canceling | CommandState::Canceled => UpdateState::Canceled,
         _ => UpdateState::NotStarted,
     };
     let restored: BTreeMap<_, _> =
         restored.iter().map(|own| ((&*own.stack, &*own.type_name, &*own.label), own)).collect();
+    // The last event of a successful operation lists the steps whose plugin has dropped a declared value.
+    let dropped = success.and_then(|end| end.failure.as_ref()?.meta.as_ref()?["dropped_values"].as_array());
     let mut first_names = BTreeMap::new();
     let mut all = Vec::new();
     for step in &plan.steps {
@@ -230,6 +232,9 @@ pub(super) fn updates(
             update.note_undo((!is_undone).then(|| resource.reason.as_deref().unwrap_or("see its restore")));
         }
         let objects = object_updates(plan, step, events, &update, unstarted);
+        if dropped.is_some_and(|steps| steps.contains(&step.id.0.into())) {
+            all.push(ResourceUpdate { state: UpdateState::Left, ..update.clone() });
+        }
         all.push(update);
         all.extend(objects);
     }

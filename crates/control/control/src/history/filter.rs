@@ -3,7 +3,7 @@
 use super::History;
 use super::objects::ObjectTrail;
 use formwork_access::authorise;
-use formwork_access::operations::shown_stacks;
+use formwork_access::operations::{follows, shown_stacks};
 use formwork_access::stacks::{LIST, PLAN, stack_request};
 use formwork_commands::operations::{CommandList, CommandQuery, Operations};
 use formwork_commands::records::selection::{SelectedOperations, covers_formation};
@@ -91,7 +91,9 @@ impl History {
                         break 'pages;
                     }
                     // A hidden stack's name must select nothing.
-                    let is_shown = |shown: Vec<&str>| stack.is_none_or(|name| shown.contains(&name));
+                    let is_shown = |shown: Vec<&str>| {
+                        stack.is_none_or(|name| shown.contains(&name) || follows(principal, &record))
+                    };
                     if !shown_stacks(principal, &record).is_some_and(is_shown)
                         || !rows.is_empty()
                             && !self.has_changed(principal, &record, &rows, trail.as_mut()).await?

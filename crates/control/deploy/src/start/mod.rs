@@ -102,10 +102,6 @@ impl Starter {
             assessment.check_no_failure_foreseen()?;
             return Ok(Started { operation: None, shown });
         }
-        // The history keeps the warnings that make a rollback incomplete.
-        if prepared.notes.rollback_to.is_some() {
-            prepared.warnings.clone_from(&shown.warnings);
-        }
         let facts = assessment.facts;
         self.record_unchanged_stacks(caller, &mut prepared).await?;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
@@ -119,6 +115,8 @@ impl Starter {
             audit.extend(self.emergency_records(caller, emergency, &prepared.plan.project, &operation.id));
         }
         prepared.notes.applied_as = request.options.is_saved().then_some(prepared.hash);
+        // The history keeps those of the warnings that make the operation incomplete.
+        prepared.warnings.clone_from(&shown.warnings);
         let begin = self.begin_request(caller, prepared, facts, &operation, audit).await?;
         // Planning goes on without its client, and may have taken minutes.
         if caller.via.cutoff.is_set() {
@@ -157,7 +155,7 @@ impl Starter {
         if let Some(review) = &mut facts.review {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);
         }
-        let is_incomplete = !provenance::left_resources(&prepared).is_empty();
+        let is_incomplete = provenance::shortfalls(&prepared).next().is_some();
         let PreparedPlan {
             plan,
             secrets,

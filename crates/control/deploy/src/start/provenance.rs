@@ -5,7 +5,7 @@ use crate::prepare::PreparedPlan;
 use crate::shared::history::{Provenance, StartedIn};
 use crate::shared::restore::{RestoreOutcome, RestoredResource};
 use crate::shared::steps::stack_name;
-use formwork_core_model::{Condition, ErrorCode, Path, Row, is_target_stack};
+use formwork_core_model::{Condition, Diagnostic, ErrorCode, Path, Row, Subject, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 
 /// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
@@ -57,29 +57,32 @@ pub(super) fn provenance(
         has_conditions: prepared.plan.steps.iter().any(|step| {
             step.when != Condition::Always && Provenance::counted_action(&prepared.plan, step).is_some()
         }),
-        left: left_resources(prepared),
+        left: shortfalls(prepared).filter_map(|warning| left_resource(prepared, warning)).collect(),
     }
 }
 
-/// The resources that a rollback's warnings name as not returned. Each warning's path is `resources.LABEL`.
-pub(super) fn left_resources(prepared: &PreparedPlan) -> Vec<RestoredResource> {
-    let mut left = Vec::new();
-    for warning in prepared.warnings.iter().filter(|_| prepared.notes.rollback_to.is_some()) {
-        if warning.precise_code != Some(ErrorCode::CannotRollBack) {
-            continue;
-        }
-        let is_named = |row: &&Row| Path::of(["resources", row.label.as_str()]).contains(&warning.path);
-        let row = prepared.rows.iter().filter(|row| !is_target_stack(&row.stack)).find(is_named);
-        left.push(RestoredResource {
-            stack: row.map_or("", |row| stack_name(&prepared.plan, &row.stack)).to_owned(),
-            type_name: row.map(|row| row.type_name.to_string()).unwrap_or_default(),
-            label: row.map(|row| row.label.to_string()).unwrap_or_default(),
-            outcome: RestoreOutcome::NotRestored,
-            reason: Some(warning.message.clone()),
-            not_checked: Vec::new(),
-            lasting_effect: false,
-            keeps_data: false,
-        });
-    }
-    left
+/// The warnings that a plan leaves a part of its request undone.
+pub(super) fn shortfalls(prepared: &PreparedPlan) -> impl Iterator<Item = &Diagnostic> {
+    use ErrorCode::{CannotRollBack, DestroyIncomplete, ValueDropped};
+    let warnings = prepared.warnings.iter();
+    warnings.filter(|own| matches!(own.precise_code, Some(CannotRollBack | DestroyIncomplete | ValueDropped)))
+}
+
+/// The resource that a warning is about, as one that the plan leaves.
+fn left_resource(prepared: &PreparedPlan, warning: &Diagnostic) -> Option<RestoredResource> {
+    let is_named = |row: &&Row| match warning.subject.as_deref() {
+        Some(Subject::Row(id)) => row.id == *id,
+        _ => !is_target_stack(&row.stack) && warning.path == Path::of(["resources", row.label.as_str()]),
+    };
+    let row = prepared.rows.iter().find(is_named)?;
+    Some(RestoredResource {
+        stack: stack_name(&prepared.plan, &row.stack).to_owned(),
+        type_name: row.type_name.to_string(),
+        label: row.label.to_string(),
+        outcome: RestoreOutcome::NotRestored,
+        reason: Some(warning.message.clone()),
+        not_checked: Vec::new(),
+        lasting_effect: false,
+        keeps_data: false,
+    })
 }

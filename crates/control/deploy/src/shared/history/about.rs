@@ -56,7 +56,7 @@ pub struct Provenance {
     /// Whether some of those changes are made only if the run finds that they are needed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_conditions: bool,
-    /// The resources that a rollback cannot return.
+    /// The resources that its plan cannot bring to the requested state, as in an incomplete rollback.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<RestoredResource>,
 }
