@@ -29,7 +29,7 @@ import {
 import { loadChoices, loadStackNames } from "./stacks.js";
 import { DRIFT_LEGEND, members, value } from "./values.js";
 
-/** @import { Blame, BlamedProperty, Drift, Graph, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
+/** @import { Blame, BlamedProperty, Drift, Graph, GraphNode, Page, Screen, StackName, StateEntry, Visit } from "./types.js" */
 
 /** @param {Drift} drift */
 const driftBadge = (drift) => badge("orange", drift.status === "gone" ? "Drifted: gone" : "Drifted");
@@ -132,10 +132,10 @@ async function loadNeighbours({ stack, address }) {
   /** @type {Graph | undefined} */
   const graph = await ifVisible(getInProject(route`stacks/${stack}/graph`, { around: address }));
   if (!graph) return [];
+  const name = (/** @type {GraphNode} */ node) => (node.stack === stack ? node.logical_id : `${node.stack}/${node.logical_id}`);
   const links = (/** @type {"from" | "to"} */ own, /** @type {"from" | "to"} */ other) => {
     const ids = new Set(graph.edges.filter((edge) => edge[own] === address).map((edge) => edge[other]));
     const nodes = graph.nodes.filter((node) => ids.has(node.id));
-    const name = (/** @type {typeof nodes[0]} */ node) => (node.stack === stack ? node.logical_id : `${node.stack}/${node.logical_id}`);
     const all = nodes.map((node, at) => html`${at ? ", " : ""}<a href=${to.resource(node.id)}>${clean(name(node))}</a>`);
     return all.length ? all : none;
   };
