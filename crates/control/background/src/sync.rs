@@ -141,7 +141,7 @@ impl Syncer {
             if stacks.is_empty() {
                 check_project_exists(&self.services, &project).await?;
             }
-            check_named_stacks(&self.services, &project, &query).await?;
+            check_named_stacks(&self.services, &project, &query, false).await?;
             self.sync_stacks(principal, &project, &stacks, |stack, row| {
                 query.passes(&SearchableRow { stack, row })
             })

@@ -109,7 +109,7 @@ fn a_template_is_planned_created_updated_and_destroyed_by_name() {
     }
     run(&home, "destroy --stack site --yes").ok();
     assert!(memories(&home).is_empty());
-    run(&home, "destroy --stack site --yes").exits(1);
+    run(&home, "destroy --stack site --yes").ok();
     run(&home, "apply site.yaml --stack site -p Title=again --yes").ok();
 }
 

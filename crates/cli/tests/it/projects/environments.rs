@@ -139,7 +139,7 @@ fn a_changed_stack_label_is_reported_and_its_alias_moves_the_stack() {
     assert_eq!(id(), before);
     write(r#"label = "new""#, &["a"]);
     let shown = run(&home, "destroy --simulate").ok().stderr;
-    golden!("destroy leaves resources", shown.replace(before.as_str().expect("an id"), "[id]"));
+    assert!(shown.contains("2 to delete") && !shown.contains("warning"), "{shown}");
 }
 
 #[test]

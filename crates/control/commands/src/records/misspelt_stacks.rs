@@ -2,7 +2,10 @@
 //! only the stacks that a forma names.
 
 use super::stacks::{known_stack, visible_stacks};
-use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest};
+use formwork_access::operations::is_of_formae;
+use formwork_core_model::{
+    Diagnostic, DiagnosticDetail, OperationKind, OperationRecord, OperationStatus, ProjectId, Suggest,
+};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -10,7 +13,8 @@ use formwork_services::services::Services;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 
-/// Checks that each stack which a query names without a pattern exists, or once did. So a destroy can be repeated.
+/// Checks that each stack which a query names without a pattern exists, or once did. So a destroy can be repeated. A query
+/// `destroys` nothing of a formation, which therefore counts only once it is deleted.
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND`.
@@ -18,13 +22,20 @@ pub async fn check_named_stacks(
     services: &Services,
     project: &ProjectId,
     query: &Query,
+    destroys: bool,
 ) -> Result<(), ControlError> {
-    // A name with `$` is Formwork's own, such as that of the unmanaged objects.
+    let counts = |last: &OperationRecord| {
+        !destroys
+            || is_of_formae(last)
+            || last.kind == OperationKind::Delete && last.status == OperationStatus::Succeeded
+    };
     for label in query.literals("stack") {
-        if !label.starts_with('$')
-            && known_stack(services, project, label).await?.record.is_none()
-            && services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?.is_empty()
-        {
+        // A name with `$` is Formwork's own, such as that of the unmanaged objects.
+        if label.starts_with('$') || known_stack(services, project, label).await?.record.is_some() {
+            continue;
+        }
+        let history = services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?;
+        if !history.iter().any(|entry| entry.operation.as_ref().is_ok_and(counts)) {
             return Err(ControlError::not_found("Stack", label));
         }
     }

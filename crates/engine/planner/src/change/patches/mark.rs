@@ -99,15 +99,12 @@ impl PatchMark {
             let live = step.before.as_ref().filter(|_| object.is_some());
             let is_manual =
                 live.is_some_and(|live| is_same(after.at(&path).as_ref(), live.at(&path).as_ref()));
-            match mark.values.iter_mut().find(|value| value.path.contains(&path)) {
-                Some(value) => {
-                    value.patch = patch;
-                    value.is_manual &= is_manual;
-                }
-                None => {
-                    let sources = row.map(|row| secret_sources(row, &path));
-                    mark.values.push(PatchedValue { path, before, patch, is_manual, sources });
-                }
+            if let Some(value) = mark.values.iter_mut().find(|value| value.path.contains(&path)) {
+                value.patch = patch;
+                value.is_manual &= is_manual;
+            } else {
+                let sources = row.map(|row| secret_sources(row, &path));
+                mark.values.push(PatchedValue { path, before, patch, is_manual, sources });
             }
         }
         let shown = after.masked();
