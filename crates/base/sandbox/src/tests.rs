@@ -48,6 +48,7 @@ impl Machine {
             list: at("data/list"),
             read_only: vec![at("bin")],
             providers: vec![at("data/plugins")],
+            input_copies: None,
             homes: Vec::new(),
             runs: at("data/run"),
             caches: vec![at("data/cache")],

@@ -52,7 +52,9 @@ impl Copies {
         match value {
             Value::String(text) => *text = self.with_names(text),
             Value::List(items) | Value::Set(items) => {
-                items.iter_mut().for_each(|item| self.restore_names(item))
+                for item in items {
+                    self.restore_names(item);
+                }
             }
             Value::Map(members) => members.values_mut().for_each(|member| self.restore_names(member)),
             Value::Dynamic(_, inner) => self.restore_names(inner),

@@ -41,10 +41,8 @@ impl Calls {
             |file: &&InputFile| file.is_carried && file.label == step.label && file.digest == *digest;
         let Some(InputFile { name, .. }) = self.plan.files.iter().find(is_carried) else { return Ok(()) };
         let failure = |cause: &dyn std::fmt::Display| {
-            Failure::new(
-                ErrorCode::InternalError,
-                format!("cannot copy the planned content of `{name}`: {cause}"),
-            )
+            let message = format!("cannot copy the planned content of `{name}`: {cause}");
+            Failure::new(ErrorCode::InternalError, message)
         };
 
         // A provider may go by the file's extension.
@@ -52,7 +50,7 @@ impl Calls {
         let directory = self.copies.0.join(digest);
         let path = directory.join(file_name);
         if !path.exists() {
-            let stored = StoredFile::open(&*self.store, &self.key, &self.project, digest).await;
+            let stored = StoredFile::open(&*self.store.reader(), &self.key, &self.project, digest).await;
             let stored = stored.map_err(|error| CallNotMade::Unsent(failure(&error)))?;
             let content = stored.ok_or_else(|| CallNotMade::Refused(failure(&"it is not stored")))?;
             let path = path.clone();

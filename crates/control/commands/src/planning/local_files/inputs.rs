@@ -21,8 +21,6 @@ struct SentFile {
     file: NamedFile,
     /// Its digest in a declaration that was rebuilt from a row.
     declared: Option<String>,
-    /// Whether a step of the same plan is known to write it.
-    is_written: bool,
 }
 
 impl LocalFiles<'_> {
@@ -40,13 +38,14 @@ impl LocalFiles<'_> {
         let PlanOutput { plan, attachments, .. } = output;
         let shown = std::mem::take(carried);
         let mut room = MAX_CARRIED_BYTES;
-        for SentFile { step, file, declared, is_written } in self.sent_files(plan) {
+        let (sent, written) = self.sent_files(plan);
+        for SentFile { step, file, declared } in sent {
             let is_uploaded = self.is_uploaded(&plan.steps[step].type_name, &file);
             let mut content = match declared {
                 Some(digest) if is_undo && is_uploaded => self.stored(&digest).await?,
                 _ => None,
             };
-            if is_written && content.is_none() {
+            if written.contains(&file.location) && content.is_none() {
                 continue;
             }
             let read = || {
@@ -85,8 +84,8 @@ impl LocalFiles<'_> {
         Ok(())
     }
 
-    /// The files that the steps send. Each step keeps only the digests of its other files.
-    fn sent_files(&self, plan: &mut Plan) -> Vec<SentFile> {
+    /// The files that the steps send, and those that they are known to write. Each step keeps only the digests of its other files.
+    fn sent_files(&self, plan: &mut Plan) -> (Vec<SentFile>, HashSet<PathBuf>) {
         let with_files = self.rows.iter().filter(|row| !row.declared_metadata().files.is_empty());
         let stored: HashMap<&RowId, _> =
             with_files.map(|row| (&row.id, &row.declared_metadata().files)).collect();
@@ -118,13 +117,10 @@ impl LocalFiles<'_> {
                 .retain(|pointer, _| kept.iter().any(|file| file.property.pointer() == *pointer));
             for file in fresh {
                 let declared = declared.get(&file.property.pointer()).cloned();
-                sent.push(SentFile { step: index, file, declared, is_written: false });
+                sent.push(SentFile { step: index, file, declared });
             }
         }
-        for sent in &mut sent {
-            sent.is_written = written.contains(&sent.file.location);
-        }
-        sent
+        (sent, written)
     }
 
     /// Whether the present content of a file is the one to send. It is not if the apply may build the file first, unless the
