@@ -91,7 +91,7 @@ async function loadChange(id, name) {
   const updates = found?.Commands[0].ResourceUpdates ?? [];
   const isNamed = (/** @type {Update} */ it) =>
     [it.ResourceLabel, `${it.StackName}/${it.ResourceLabel}`, `${it.StackName}/${it.ResourceType}/${it.ResourceLabel}`].includes(name);
-  const done = updates.find((it) => isNamed(it) && it.State === "Success" && it.StateMessage !== "undone");
+  const done = updates.find((it) => isNamed(it) && it.State === "Success");
   /** @type {Change[]} */
   const changes = answer?.plan.changes ?? [];
   return changes.find(

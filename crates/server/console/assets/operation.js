@@ -36,6 +36,12 @@ const EVENTS_PAGE = 200;
 /** @param {string} id @returns {Promise<Command>} */
 const loadCommand = async (id) => (await get(route`commands/${id}/status`)).Commands[0];
 
+/** If there are several, each with its own state. @param {Command} command */
+function stacksView({ Stacks: stacks, StackStates: states }) {
+  if (stacks.length < 2) return stackLinks(stacks);
+  return stacks.map((name) => html`<div>${stackLinks([name])} ${states[name] ? status(states[name]) : nothing}</div>`);
+}
+
 /** @param {Command} command @param {string} tab @param {unknown} body @param {unknown} [actions] */
 function frame(command, tab, body, actions) {
   const { CommandId: id, Provenance: about = {}, StartTs: start, EndTs: end } = command;
@@ -59,7 +65,7 @@ function frame(command, tab, body, actions) {
               about.review_id &&
                 html`<a href=${to.review(about.review_id)}>${clean(about.approved_by ?? about.review_id)}</a>`,
             ],
-            ["Stacks", stackLinks(command.Stacks)],
+            ["Stacks", stacksView(command)],
             ["Started", date(start)],
             ["Took", end && duration(Date.parse(end) - Date.parse(start))],
             [

@@ -97,7 +97,7 @@
 /**
  * @typedef {{CommandId: string, Command: string, Name: string, Source: string, Subject: string, State: string,
  *   StartTs: string, EndTs?: string, Stacks: string[], Error?: ErrorDetail, ResourceUpdates?: Update[],
- *   Provenance?: Provenance}} Command
+ *   StackStates: Record<string, string>, Provenance?: Provenance}} Command
  */
 /**
  * @typedef {{sequence: number, timestamp: string, logical_id?: string, resource_type?: string, action: string,

@@ -78,6 +78,14 @@ export const TESTS = {
     await browser.inspectBoth(page, "history-deleted");
     await browser.open("bob", "history?resource=docs/guide");
     assert.equal(await page.getByText("Last values").count(), 0);
+
+    // A file cannot be created in a directory that does not exist.
+    const misplaced = 'new fs.File { label = "faq"; stack = "faq"; path = "missing/faq"; content = "" }';
+    const inDocs = [file("guide", "new").replace("path =", 'stack = "docs"; path ='), 'new formae.Stack { label = "faq" }'];
+    await world.run(["apply", world.declare("docs", [...inDocs, misplaced]), "--yes"], { fails: true });
+    await browser.open("bob", `operations/${(await world.api("commands/status?stack=faq")).Commands[0].CommandId}`);
+    assert.match(await fact(page, "Stacks").innerText(), /docs\s+Success\s+faq\s+Failed/);
+    await browser.inspectBoth(page, "operation-two-stacks");
   },
 
   async "the commands of the drift page edit the code and end the drift"(world, browser) {
