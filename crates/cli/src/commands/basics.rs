@@ -135,7 +135,7 @@ pub(crate) async fn cancel_operation(
     let path = format!("/operations/{}/cancel", Client::segment(arguments.operation.get()));
     let exit =
         show(session, HttpMethod::Post, &path, &[], Some(&json!({ "force": arguments.force }))).await?;
-    // If the operation's process has died, this one must end the operation. `true` waits for that.
-    session.settle(&[arguments.operation.get().to_owned()], true).await?;
+    // If the operation's process has died, this one must end the operation.
+    session.settle(&[arguments.operation.get().to_owned()]).await?;
     Ok(exit)
 }

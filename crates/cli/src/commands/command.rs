@@ -170,8 +170,8 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     }
     let canceled = canceled?;
     let CanceledCommands { command_ids, .. } = decode(&canceled)?;
-    // If an operation's process has died, this one must end the operation. `--watch` does the waiting itself.
-    let settled = session.settle(&command_ids, !arguments.watch).await?;
+    // If an operation's process has died, this one must end the operation.
+    let settled = session.settle(&command_ids).await?;
     if arguments.watch {
         for id in &command_ids {
             if let Some(exit) = follow(session, id, None).await? {

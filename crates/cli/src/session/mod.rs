@@ -194,12 +194,8 @@ impl Session {
     }
 
     /// Ends those of the canceled operations whose process has died, if no other process would. Returns their ids.
-    pub(crate) async fn settle(
-        &self,
-        canceled: &[String],
-        wait: bool,
-    ) -> Result<Vec<OperationId>, SessionError> {
-        self.inner.settle(canceled.iter().map(|id| id.as_str().into()).collect(), wait).await
+    pub(crate) async fn settle(&self, canceled: &[String]) -> Result<Vec<OperationId>, SessionError> {
+        self.inner.settle(canceled.iter().map(|id| id.as_str().into()).collect()).await
     }
 
     /// Whether there is no store, so that a plan of this session cannot be applied by another.

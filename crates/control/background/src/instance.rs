@@ -7,7 +7,7 @@ use formwork_commands::undo::restore::{RestoreDeletes, Restorer};
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId, OwnerId};
 use formwork_deploy::shared::history::interrupted::{InterruptedOperation, PendingRollback};
-use formwork_deploy::shared::restore::{RestoreNote, RestoreReport};
+use formwork_deploy::shared::restore::RestoreReport;
 use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_services::error::ControlError;
@@ -133,14 +133,6 @@ impl Instance {
     /// The store fails.
     pub fn give_up_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(self.restorer.give_up(apply))
-    }
-
-    /// Whether an apply's restore has yet to start, should the apply fail.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub fn owes_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(RestoreNote::for_apply(&*self.services.reader, apply).await?.is_some()) })
     }
 
     /// The report on the restore of an apply; `None` unless that has failed with `--on-failure restore`.

@@ -6,7 +6,6 @@ use crate::fold::fold;
 use crate::row_objects::is_same_object;
 use crate::schedule::{Consequence, Layout};
 use crate::step_outcome::canceled;
-use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Entry, ErrorCode, Failure, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId, Object,
     OpenIntent, OperationId, OperationKind, Ownership, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
@@ -178,11 +177,6 @@ impl Progress {
     /// Whether a step resolves the call of an earlier operation.
     pub(crate) fn resolves(&self, key: TrackKey) -> bool {
         self.step(key.step).is_some_and(|step| step.action == Action::Resolve)
-    }
-
-    /// Whether the operation undoes a failed apply.
-    pub(crate) fn is_restore(&self) -> bool {
-        matches!(self.plan.restore, Some(RestoreRole::Restore { .. }))
     }
 
     /// Whether a step can fail without failing the operation.

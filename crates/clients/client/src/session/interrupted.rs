@@ -64,7 +64,7 @@ impl Resumer {
     pub(super) async fn catch_up(&self) -> Result<(), SessionError> {
         let mut operations = self.control.instance.interrupted().await?;
         operations.retain(|operation| operation.saved_as.is_none() || !self.is_own(operation));
-        self.end_each(operations).await.map(drop)
+        self.end_each(operations, Involvement::Found).await.map(drop)
     }
 
     /// Settles the `holder` of a lock if it is interrupted, or all such operations if the holder is unknown. Returns whether
@@ -72,7 +72,7 @@ impl Resumer {
     pub(super) async fn release(&self, holder: Option<&str>) -> Result<bool, SessionError> {
         let mut operations = self.control.instance.interrupted().await?;
         operations.retain(|operation| holder.is_none_or(|holder| operation.record.id.as_str() == holder));
-        self.end_each(operations).await
+        self.end_each(operations, Involvement::Found).await
     }
 
     /// The interrupted operation that applies the review with this id, or the saved plan with this hash.
@@ -85,14 +85,14 @@ impl Resumer {
     }
 
     /// Waits for the restore of an apply that has ended, if it has one. If no process runs the restore, this one starts
-    /// or resumes it first.
+    /// or resumes it first. Returns whether a restore has ended.
     async fn finish_restore(
         &self,
         apply: &OperationId,
         involvement: Involvement,
-    ) -> Result<(), SessionError> {
+    ) -> Result<bool, SessionError> {
         if self.control.instance.restore_report(apply).await?.is_none() {
-            return Ok(());
+            return Ok(false);
         }
         self.resume(apply, involvement).await?;
         let restore = restore_id(apply);
@@ -101,40 +101,46 @@ impl Resumer {
             self.await_end(&handle).await?;
         }
         let report = self.control.instance.restore_report(apply).await?;
-        if let Some(report) =
-            report.filter(|report| !matches!(report.status, RestoreStatus::Pending | RestoreStatus::Running))
-        {
-            self.context.notify(Notice::Restored(&report));
+        let ended =
+            report.filter(|report| !matches!(report.status, RestoreStatus::Pending | RestoreStatus::Running));
+        if let Some(report) = &ended {
+            self.context.notify(Notice::Restored(report));
         }
-        Ok(())
+        Ok(ended.is_some())
     }
 
-    /// Takes over an operation that the command has not started, and waits until that has ended, and its restore too.
-    async fn end(&self, operation: &InterruptedOperation) -> Result<(), SessionError> {
-        let handle = self.take_over(operation, Involvement::Found).await?;
-        let id = &operation.record.id;
-        if let Some(handle) = handle.filter(|handle| handle.id() == id) {
-            self.await_and_report(&handle).await?;
+    /// Takes over an operation if it is interrupted, and waits until that has ended, and its restore too. Returns whether
+    /// it was taken over here, or its restore has ended.
+    async fn end(&self, id: &OperationId, involvement: Involvement) -> Result<bool, SessionError> {
+        let handle = self.resume(id, involvement).await?;
+        match handle.as_ref().filter(|handle| handle.id() == id) {
+            Some(handle) if involvement == Involvement::Found => self.await_and_report(handle).await?,
+            Some(handle) => drop(self.await_end(handle).await?),
+            None => {}
         }
-        self.finish_restore(&apply_of(id), Involvement::Found).await
+        let is_restored = self.finish_restore(&apply_of(id), involvement).await?;
+        Ok(handle.is_some() || is_restored)
     }
 
     /// Ends each operation in turn, and returns whether any has ended. One that must be left interrupted is reported, and
     /// skipped from then on.
-    async fn end_each(&self, operations: Vec<InterruptedOperation>) -> Result<bool, SessionError> {
+    async fn end_each(
+        &self,
+        operations: Vec<InterruptedOperation>,
+        involvement: Involvement,
+    ) -> Result<bool, SessionError> {
         let mut has_ended = false;
-        for operation in operations {
-            let id = &operation.record.id;
+        for InterruptedOperation { record, is_inert, .. } in operations {
             // A forced cancel may have come since the operation was left alone.
-            if !operation.is_inert && self.memory.lock().left.contains(id) {
+            if !is_inert && self.memory.lock().left.contains(&record.id) {
                 continue;
             }
-            match self.end(&operation).await {
-                Ok(()) => {
-                    let remaining = self.control.instance.interrupted().await?;
-                    has_ended |= remaining.iter().all(|other| other.record.id != *id);
+            match self.end(&record.id, involvement).await {
+                Ok(is_over) => has_ended |= is_over,
+                Err(reason) if reason.is_operation_left() => {
+                    self.context.notify(Notice::LeftInterrupted(&reason));
+                    self.memory.lock().left.insert(record.id);
                 }
-                Err(reason) if reason.is_operation_left() => self.leave(id, &reason),
                 Err(error) => return Err(error),
             }
         }
@@ -144,38 +150,20 @@ impl Resumer {
     /// Like [`catch_up`](Self::catch_up), for a console, where a person can cancel an operation but has asked nothing about
     /// the others. The console may have other variables than the command that started it.
     pub(super) async fn resume_canceled(&self) -> Result<(), SessionError> {
-        for operation in self.control.instance.interrupted().await? {
-            let id = &operation.record.id;
-            if operation.is_inert || operation.is_canceled && !self.memory.lock().left.contains(id) {
-                match self.take_over(&operation, Involvement::Canceled).await {
-                    Err(reason) if reason.is_operation_left() => self.leave(id, &reason),
-                    taken => drop(taken?),
-                }
-            }
-        }
-        Ok(())
+        let mut operations = self.control.instance.interrupted().await?;
+        operations.retain(|operation| operation.is_inert || operation.is_canceled);
+        self.end_each(operations, Involvement::Canceled).await.map(drop)
     }
 
-    /// Reports an operation that stays interrupted, and remembers that.
-    fn leave(&self, id: &OperationId, reason: &SessionError) {
-        self.context.notify(Notice::LeftInterrupted(reason));
-        self.memory.lock().left.insert(id.clone());
-    }
-
-    /// Takes over those of the `canceled` operations that are interrupted, and returns them. Each finds its stored
-    /// request before it makes a call. With `wait`, it waits until they end.
+    /// Ends those of the `canceled` operations that are interrupted, and returns them. A cancel does not stop a restore.
     ///
     /// # Errors
     /// One of them is left alone. The others are ended all the same.
-    pub(super) async fn settle(
-        &self,
-        canceled: &[OperationId],
-        wait: bool,
-    ) -> Result<Vec<OperationId>, SessionError> {
+    pub(super) async fn settle(&self, canceled: &[OperationId]) -> Result<Vec<OperationId>, SessionError> {
         let mut settled = Vec::new();
         let mut first_left = None;
         for id in canceled {
-            match self.settle_one(id, wait).await {
+            match self.end(id, Involvement::Canceled).await {
                 Ok(true) => settled.push(id.clone()),
                 Ok(false) => {}
                 Err(reason) if reason.is_operation_left() && first_left.is_none() => {
@@ -188,21 +176,6 @@ impl Resumer {
             }
         }
         first_left.map_or(Ok(settled), Err)
-    }
-
-    /// Takes over one canceled operation so that it ends, and then runs its restore, which a cancel does not stop.
-    /// Returns whether the operation was taken over here, or has a restore.
-    async fn settle_one(&self, id: &OperationId, wait: bool) -> Result<bool, SessionError> {
-        let handle = self.resume(id, Involvement::Canceled).await?;
-        let apply = apply_of(id);
-        let has_stopped = handle.is_some() || self.control.instance.restore_report(&apply).await?.is_some();
-        if wait || self.control.instance.owes_restore(&apply).await? {
-            if let Some(handle) = &handle {
-                self.await_end(handle).await?;
-            }
-            self.finish_restore(&apply, Involvement::Canceled).await?;
-        }
-        Ok(has_stopped)
     }
 
     /// Takes over an operation, if it is interrupted. For a failed apply, it starts the restore.

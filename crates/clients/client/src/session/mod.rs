@@ -424,18 +424,17 @@ impl Session {
     }
 
     /// Call this after canceling operations under [`Need::Cancel`]. If this process is the server, it takes over those
-    /// whose process has died, so that they end, and returns their ids. With `wait`, it waits until they have ended.
+    /// whose process has died, waits until they have ended, and returns their ids.
     ///
     /// # Errors
     /// One of them is [left alone](SessionError::is_operation_left), or the store can't be read or written.
     pub fn settle(
         &self,
         canceled: Vec<OperationId>,
-        wait: bool,
     ) -> BoxFuture<'_, Result<Vec<OperationId>, SessionError>> {
         Box::pin(async move {
             let Some(host) = self.host() else { return Ok(Vec::new()) };
-            host.resumer().settle(&canceled, wait).await
+            host.resumer().settle(&canceled).await
         })
     }
 
