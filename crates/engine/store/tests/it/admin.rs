@@ -432,7 +432,7 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
         assert_eq!(after[table], before[table], "{table}");
     }
     assert!(state() == kept && used_bytes(&path) < size);
-    let key = formwork_store::HistoryKey::new("test", "", "");
+    let key = HistoryKey::new("test", "", "");
     let entries = place.runtime.block_on(reader.history(&key, None, 9)).unwrap();
     assert_eq!((entries.len(), after["history"].len(), &entries[0].body["of"]), (1, 1, &json!("new")));
     assert_eq!(place.runtime.block_on(reader.operations(&"s".into(), 9, 0)).unwrap().total, 1);
