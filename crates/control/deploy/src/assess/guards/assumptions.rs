@@ -18,8 +18,8 @@ use crate::shared::steps::{changes_state, stack_name};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Condition, ErrorCode, Guard, InputFile, Json, LookupRule, NativeId, Object,
-    Observation, OperationId, Path, Plan, Planned, PlannedStack, Row, RowId, RowState, StackId, Step, StepId,
-    Stored, TypeRules, digest_of, fingerprint, is_target_stack, same,
+    Observation, OperationId, OperationRecord, Path, Plan, Planned, PlannedStack, Row, RowId, RowState,
+    StackId, Step, StepId, Stored, TypeRules, digest_of, fingerprint, is_target_stack, same,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -27,7 +27,7 @@ use formwork_planner::{IgnoredChanges, Reread, baseline};
 use formwork_services::error::ControlError;
 use formwork_services::services::blocking::BlockingPool;
 use formwork_services::services::notifier::some_names;
-use formwork_store_core::{HistoryKey, OperationRecord, Reader};
+use formwork_store_core::{HistoryKey, Reader};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
