@@ -4,7 +4,7 @@ use super::{RollBack, address_of, defaults};
 use crate::planning::takeovers::forget_or_delete;
 use crate::undo::change::{Change, Changes, StayCause, UndoAction, steps_by_change};
 use crate::undo::references::ChangedReferences;
-use formwork_core_model::{Diagnostic, ErrorCode, Label, Path, Plan, Row, Step};
+use formwork_core_model::{Catalog as _, Diagnostic, ErrorCode, Label, Path, Plan, Row, Step};
 use formwork_deploy::shared::secrets::kept_secrecy::sent;
 use formwork_planner::PatchMark;
 use formwork_rules::shell_word;
