@@ -17,7 +17,8 @@ use std::sync::Arc;
 
 const BEING_CREATED: &str = "being created";
 /// The advice for an operation whose process is gone.
-const RESUMED_BY: &str = "A server, `cancel`, or the next `apply` in its project and environment ends it.";
+const RESUMED_BY: &str =
+    "A server or the next `apply` in its project and environment recovers it, and `cancel` stops it.";
 
 /// Whether an error is for a target that another operation is creating.
 pub(crate) fn is_for_creation(error: &ControlError) -> bool {
