@@ -133,7 +133,8 @@ impl Restorer {
     /// they can agree only on the new one.
     async fn finish_rotations(&self, plan: &Plan, changes: &mut Changes) -> Result<(), ControlError> {
         let drawn = changes.values().filter(|change| has_drawn(change));
-        for generator in Vec::from_iter(drawn.map(|change| change.now.clone())) {
+        let drawn: Vec<Row> = drawn.map(|change| change.now.clone()).collect();
+        for generator in drawn {
             let mut users = with_users(&self.services, &plan.project, [generator.id.clone()].into()).await?;
             users.remove(&generator.id);
             if !users.keys().any(|id| is_touched(changes, id)) {
