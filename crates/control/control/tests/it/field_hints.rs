@@ -309,7 +309,7 @@ async fn create_answering(world: &World, declared: Json, answer: &Json, reads: &
     for read in reads {
         world.provider.next(Operation::Read, "box", How::Answer((*read).clone()));
     }
-    let request = ApplyForma { on_failure: OnFailure::Rollback, ..world.request(declared) };
+    let request = ApplyForma { on_failure: OnFailure::RollBack, ..world.request(declared) };
     let operation = world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap();
     world.succeeds(&operation).await;
     let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
