@@ -59,7 +59,9 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         args::Review::Apply { review, simulate: true, decisions } => {
             return preview(session, review, decisions).await;
         }
-        args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
+        args::Review::Apply { review, decisions, .. } => {
+            return Box::pin(apply(session, review, decisions)).await;
+        }
         args::Review::Require { stack: None, scope, .. } => {
             let found = get(session, REQUIREMENTS, &project_query(scope)).await?;
             let row = |required: ApprovalRequirement| {

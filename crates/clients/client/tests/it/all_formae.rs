@@ -192,7 +192,7 @@ fn a_typo_in_a_shared_file_fails_unless_another_forma_has_that_variable() {
         fs::write("main.pkl", forma.replace("name: String", "name: String = \"shop\"")).unwrap();
         fs::write("other.pkl", forma.replace("name", "names")).unwrap();
         fs::write("values.yaml", "names: blog\n").unwrap();
-        let check = |listed: &serde_json::Value| {
+        let check = |listed: &Value| {
             let var_files = ["values.yaml".into()];
             let input = AllInput { var_files: &var_files, ..AllInput::default() };
             check_all(&context_with(listed, Arc::default()), input).map(drop)
