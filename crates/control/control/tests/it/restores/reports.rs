@@ -6,7 +6,7 @@ use crate::generators::rollback_to;
 use crate::world::{World, forma};
 use formwork_control::{
     ApplyForma, AuditFilter, AuditKind, CommandQuery, CommandState, CommandView, HistoryFilter, Principal,
-    RequestOptions, RollBack, StackFilter, StackStatus, UpdateState,
+    RequestOptions, ResourceUpdate, RollBack, StackFilter, StackStatus, UpdateState,
 };
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{ErrorCode, Json, OnFailure, OperationErrorCode, OperationId};
@@ -36,6 +36,7 @@ const WRITES: [Operation; 3] = [Operation::Create, Operation::Update, Operation:
 #[derive(Debug)]
 struct Write {
     label: String,
+    is_delete: bool,
     is_refused: bool,
 }
 
@@ -182,7 +183,11 @@ impl Project {
             if WRITES.contains(&call.operation) {
                 let answers = self.script.get_mut(&(format!("{:?}", call.operation), call.label.clone()));
                 let is_refused = answers.and_then(VecDeque::pop_front).unwrap_or(false);
-                writes.push(Write { label: call.label, is_refused });
+                writes.push(Write {
+                    label: call.label,
+                    is_delete: call.operation == Operation::Delete,
+                    is_refused,
+                });
             }
         }
         Some((id, Truth { writes, before, after: provider.objects().into_values().collect() }))
@@ -224,6 +229,16 @@ fn states(command: &CommandView, label: &str) -> BTreeSet<UpdateState> {
     updates.filter(|update| update.is_listed && update.label == label).map(|update| update.state).collect()
 }
 
+/// A command with its steps, for the message of a failed check.
+fn summary(command: &CommandView) -> String {
+    let step = |update: &ResourceUpdate| {
+        let ResourceUpdate { operation, label, state, is_listed, message, error, .. } = update;
+        format!("  {operation} {label} {state:?} listed={is_listed} {message:?} {error:?}")
+    };
+    let steps: Vec<String> = command.updates.iter().flatten().map(step).collect();
+    format!("{} {:?} {:?}\n{}", command.name, command.state, command.stacks, steps.join("\n"))
+}
+
 /// The listed states and the counts agree with the provider's log.
 fn check_resources(command: &CommandView, restore: Option<&CommandView>, truth: &Truth, context: &str) {
     use UpdateState::{Failed, Success, Undone};
@@ -253,8 +268,17 @@ fn check_resources(command: &CommandView, restore: Option<&CommandView>, truth: 
         .iter()
         .filter_map(|action| command.changes.resources.get(*action))
         .sum();
-    let written = LABELS.iter().filter(|(label, _)| truth.is_written(label)).count();
-    assert_eq!(counted, written, "the counts of {context}");
+    let sent = truth.writes.iter().filter(|write| !write.is_refused && !write.is_delete);
+    let sent = sent.map(|write| &write.label).collect::<BTreeSet<_>>().len();
+    let has_undo =
+        restore.is_some() || command.updates.iter().flatten().any(|update| update.message.is_some());
+    // A write may have left an object as it was, so the objects alone do not tell how many were not undone.
+    let least =
+        if has_undo { LABELS.iter().filter(|(label, _)| truth.is_written(label)).count() } else { sent };
+    assert!(
+        (least..=sent).contains(&counted),
+        "{counted} writes are counted, not {least} to {sent}: {context}"
+    );
 }
 
 /// The history, its filters and the overview agree with the status of the newest command.
@@ -296,11 +320,12 @@ async fn check_part(bench: &Bench, command: &CommandView, context: &str) {
     assert!(bench.history(&reader, "stack:a", HistoryFilter::default()).await.is_empty(), "{context}");
 }
 
+/// `OUTCOMES_SEED` runs one seed in place of the usual ones.
 #[tokio::test(start_paused = true)]
 async fn every_report_agrees_with_the_log_of_the_provider() {
     let mut seen = BTreeSet::new();
-    let seeds = std::env::var("OUTCOME_SEEDS").map_or(12, |count| count.parse().unwrap());
-    for seed in 0..seeds {
+    let only: Option<u64> = std::env::var("OUTCOMES_SEED").ok().map(|seed| seed.parse().unwrap());
+    for seed in only.map_or(0..12, |seed| seed..seed + 1) {
         let mut project = Project {
             bench: Bench::new().await,
             random: seed,
@@ -315,7 +340,8 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
             let admin = &bench.world.admin;
             let command = bench.status(admin, &id).await.unwrap();
             let restore = bench.status(admin, &restore_id(&id)).await;
-            let context = format!("seed {seed}, round {round}: {command:?}\n{restore:?}\n{truth:?}");
+            let undo = restore.as_ref().map(summary).unwrap_or_default();
+            let context = format!("seed {seed}, round {round}:\n{}\n{undo}\n{truth:?}", summary(&command));
 
             check_resources(&command, restore.as_ref(), &truth, &context);
             for (stack, state) in &command.stacks {
@@ -363,7 +389,7 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
         "restore Failed",
     ];
     for expected in stacks.into_iter().chain(["Undone", "Rejected", "Canceled", "NotStarted"]) {
-        assert!(seen.contains(expected), "no run has `{expected}`: {seen:?}");
+        assert!(only.is_some() || seen.contains(expected), "no run has `{expected}`: {seen:?}");
     }
 }
 
