@@ -148,7 +148,8 @@ impl LocalFiles<'_> {
             let mut is_mentioned = false;
             let properties = other.after.as_ref().map(Planned::masked).unwrap_or_default();
             for_each_text(&properties, &mut |text| is_mentioned |= text.contains(&*file_name));
-            is_mentioned && self.catalog.hints().upload(&other.type_name).is_none()
+            is_mentioned
+                && self.catalog.hints().upload(&other.type_name).is_none_or(|name| properties[name].is_null())
         };
         let has_depends_on = !step.metadata.lifecycle().depends_on.is_empty();
         let runs = |other: &&Step| other.action.has_effect() || other.action == Action::Read;
