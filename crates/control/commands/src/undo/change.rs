@@ -177,9 +177,9 @@ impl Change {
 
     /// Whether a later apply must not simply delete or overwrite its object.
     pub(super) fn needs_mark(&self) -> bool {
-        let is_new = self.then.is_none() && self.is_undone();
-        self.applied.is_taken_over
-            || (self.may_be_written() || is_new) && self.now.current.as_ref().is_some_and(can_put_back)
+        let is_written = self.may_be_written() || self.then.is_none();
+        let has_record = is_written && self.now.current.as_ref().is_some_and(can_put_back);
+        self.stay_cause() != Some(&StayCause::Excluded) && (self.applied.is_taken_over || has_record)
     }
 
     /// Whether the undone operations may have written its earlier object.

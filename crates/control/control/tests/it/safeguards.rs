@@ -498,7 +498,7 @@ async fn a_label_is_followed_through_several_rollbacks() {
     world.applied(shop("c=y")).await;
     world.rolled_back(back_to(&second)).await.unwrap();
     world.rolled_back(back_to(&first)).await.unwrap();
-    world.applied(shop("c=y")).await;
+    world.applied(with(shop("c=y"), "/Selection", json!({ "Force": ["c"] }))).await;
     assert_eq!(world.listed("stack:shop").await, ["c=object-1"]);
 }
 
