@@ -57,7 +57,8 @@ fn format_command(command: &CommandStatus, layout: Layout) -> String {
     }
     let columns = ["Operation", "Type", "Label", "Stack", "State", "Error"];
     let row = |update: CommandUpdate| {
-        let error = update.error_message.or(update.state_message).unwrap_or_default();
+        let note = update.state_message.filter(|_| update.state != "Undone");
+        let error = update.error_message.or(note).unwrap_or_default();
         [
             update.operation,
             update.resource_type,

@@ -226,6 +226,7 @@ impl Operations {
             let is_whole = follows(principal, &record);
             let is_as_planned = state == CommandState::Success
                 && is_whole
+                && record.failure.is_none()
                 && !about.has_conditions
                 && restored_apply(&record.id).is_none();
             let shown = shown_stacks(principal, &record).unwrap_or_default();

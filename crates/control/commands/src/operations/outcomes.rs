@@ -250,14 +250,12 @@ fn name_before<'a>(plan: &'a Plan, step: &'a Step) -> (&'a str, &'a str) {
 
 /// Whether a step is a change of its own, and neither a read, a write of the state alone nor a part of a replacement.
 fn is_own_change(plan: &Plan, step: &Step) -> bool {
-    let is_minor = matches!(
-        step.action,
-        Action::NoOp
-            | Action::Read
-            | Action::Record
-            | Action::Cleanup { .. }
-            | Action::Delete { replacing: true }
-    );
+    let is_minor = match step.action {
+        Action::NoOp | Action::Read | Action::Record | Action::Delete { replacing: true } => true,
+        // An unconditional one is left over from an earlier operation.
+        Action::Cleanup { .. } => step.when != Condition::Always,
+        _ => false,
+    };
     // These steps have no event if they are not needed.
     let may_be_silent = step.recreates_lost() || plan.is_data_source(&step.type_name);
     !is_minor && !may_be_silent && !plan.is_covered_by_replacement(step)

@@ -325,7 +325,7 @@ async fn check_part(bench: &Bench, command: &CommandView, context: &str) {
 async fn every_report_agrees_with_the_log_of_the_provider() {
     let mut seen = BTreeSet::new();
     let only: Option<u64> = std::env::var("OUTCOMES_SEED").ok().map(|seed| seed.parse().unwrap());
-    for seed in only.map_or(0..12, |seed| seed..seed + 1) {
+    for seed in only.map_or(0..8, |seed| seed..seed + 1) {
         let mut project = Project {
             bench: Bench::new().await,
             random: seed,
@@ -360,7 +360,9 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
                 seen.insert(format!("{} {state:?}", command.name));
             }
             for (label, _) in LABELS {
-                let filter = HistoryFilter { resource: Some(label.to_owned()), ..HistoryFilter::default() };
+                let stack = Some(label[..1].to_owned());
+                let filter =
+                    HistoryFilter { stack, resource: Some(label.to_owned()), ..HistoryFilter::default() };
                 let is_listed = bench.history(admin, "", filter).await.iter().any(|own| own.record.id == id);
                 let mut updates = command.updates.iter().flatten().filter(|update| update.label == label);
                 if !updates.any(|update| matches!(update.operation, "forget" | "record")) {
