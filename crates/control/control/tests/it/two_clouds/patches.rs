@@ -6,7 +6,8 @@ use super::{
 };
 use crate::effects::with;
 use formwork_control::PlannedForma;
-use formwork_core_model::{ErrorCode, OperationStatus};
+use formwork_core_model::{ErrorCode, Expr, ExprLeaf, OperationStatus};
+use formwork_forma_model::wire;
 use serde_json::json;
 
 /// Patches the tier of `two` in the stack `app`, and asserts that the patch has nothing left to do.
@@ -47,8 +48,12 @@ async fn a_text_keeps_its_references_through_a_rename_a_patch_and_a_policy() {
 #[tokio::test(start_paused = true)]
 async fn a_secret_that_is_not_stored_does_not_keep_a_policy_from_restoring_the_rest() {
     let site = Site::with_one().await;
-    let lost = declare(RESOURCE, "lost", json!({ "value": text_of_one("Opaque") }));
-    site.apply(auto_reconciled(forma("app", &[], &[lost, resource("two")]))).await.unwrap();
+    // The state has the declaration of a secret text, unless that is set only once.
+    let text = wire::read_value(text_of_one("Opaque"), &"any".into()).unwrap();
+    let once = wire::write_value(&Expr::Leaf(ExprLeaf::Once(Box::new(text))));
+    let lost = declare(RESOURCE, "lost", json!({ "value": once }));
+    let two = declare(RESOURCE, "two", json!({ "value": text_of_one("Opaque") }));
+    site.apply(auto_reconciled(forma("app", &[], &[lost, two]))).await.unwrap();
     for name in ["lost", "two"] {
         let id = site.cloud("a").id(name);
         site.cloud("a").remove(&id);
