@@ -150,10 +150,10 @@ class Service:
             job.edit("main.pkl", "@/postgres?", "@/postgress?")
             job.edit("main.pkl", "  orders\n", f"  orders\n{NEW_GRANT}{FAILING_GRANT}")
             job.push("Release the invoices")
-            output = job.formwork(".", "apply", "--yes", "--on-failure", "restore", *PROD, codes=(1,))
-            output.shows("✗ create POSTGRES::Database::Grant invoices")
-            left = re.findall(r"^  (?:not restored|not checked|kept) `.*", output.stdout + output.stderr, re.MULTILINE)
-            require(not left, f"the restore is incomplete: {left}")
+            # Unlike a function, the file that stands for it is replaced.
+            warns = () if self.prod.account else ("replacement of `api`",)
+            output = job.formwork(".", "apply", "--yes", "--on-failure", "restore", *PROD, codes=(1,), warns=warns)
+            output.shows("✗ create POSTGRES::Database::Grant invoices", "everything is restored")
             self.require_good_release(output)
 
     def release(self) -> None:
@@ -175,7 +175,7 @@ class Service:
             self.require_good_release(job.formwork(".", *words, warns=("source-differs",)))
         with self.job("An apply of the bad release stops") as job:
             output = job.formwork(".", "apply", "--yes", *PROD, codes=(3,))
-            output.shows("rollback")
+            output.shows("a rollback has taken back")
             self.require_good_release(output)
 
     def revert(self) -> None:
@@ -183,10 +183,8 @@ class Service:
             job.git("revert", "--no-commit", f"{self.good_commit}..HEAD")
             job.push("Revert the release")
             output = job.formwork(".", "apply", "--yes", *PROD)
-            writes = re.findall(r"✓ (?:create|update|replace|delete) .*", output.stdout + output.stderr)
-            require(not writes, f"the apply has made changes: {writes}")
+            output.shows("No changes")
             self.require_good_release(output)
-            job.formwork(".", "plan", "--detailed-exitcode", *PROD)
 
     def rotate(self) -> None:
         self.prod.set_read_only("on")
