@@ -1,6 +1,6 @@
 //! Renaming a stack, and the warnings about stacks and resources that a forma leaves behind.
 
-use crate::world::{Cloud, Sealed as _, World, forma};
+use crate::world::{Cloud, World, forma};
 use formwork_control::{
     ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource, Synchronize,
 };
@@ -103,19 +103,12 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
 async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
     let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
     let new = in_stack("new", Some("old"), 1);
-    let (_, text) = world.control.formae.seal_plan(&world.admin, &world.request(new.clone())).await.sealed();
-    world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
-    let file = formwork_control::ApplyPlanFile {
-        project_id: None,
-        text,
-        simulate: false,
-        options: RequestOptions::default(),
-    };
+    let refusal = formwork_scripted_plugin::How::Refuse(OperationErrorCode::AccessDenied, "not now".into());
+    world.provider.next(formwork_plugin::Operation::Delete, "a1", refusal);
 
-    let applied = world.control.formae.apply_plan_file(&world.admin, file).await.unwrap();
+    let applied = world.control.formae.apply(&world.admin, world.request(new.clone())).await.unwrap();
     world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(stacks(&world).await, ["new:1", "old:1"]);
-    world.cloud().refusal = None;
     world.apply(new).await.unwrap();
     assert_eq!(stacks(&world).await, ["new:1"]);
 }

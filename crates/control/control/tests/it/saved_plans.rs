@@ -233,11 +233,12 @@ async fn the_dry_run_of_a_plan_file_finds_what_was_changed_since() {
 async fn a_plan_file_makes_no_change_if_one_of_its_objects_has_changed() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     let update = save(&world, valued(3, NEW)).await;
+    let as_planned = world.cloud().objects.clone();
     world.put("a1", "by hand");
     assert_eq!(apply_saved(&world, &update, false).await.unwrap_err().code, ErrorCode::Drifted);
     assert_eq!(world.provider.names(), ["a0", "a1"]);
 
-    world.put("a1", "declared");
+    world.cloud().objects = as_planned;
     world.put("a0", "left alone by the plan");
     apply_saved(&world, &update, false).await.unwrap();
     assert_eq!(world.provider.names(), ["a0", "a1", "a2"]);

@@ -25,18 +25,23 @@ async fn it_has_the_rotations_and_the_users_that_one_has_not_reached() {
 #[tokio::test(start_paused = true)]
 async fn no_user_has_an_older_value_before_the_first_rotation() {
     let (world, _) = world_with_store().await;
-    world.provider.next(
-        Operation::Create,
-        "url",
-        How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
-    );
-    let request = world.request(with_generator(&json!({})));
+    let part = |reference: Json| match wire::read_value(reference, &world.project).unwrap() {
+        Expr::Leaf(ExprLeaf::Ref(reference)) => Part::Ref(reference),
+        _ => panic!("it is a reference"),
+    };
+    let name = json!({ "$res": true, "$label": "role", "$type": THING, "$stack": "a", "$property": "value" });
+    let text = wire::write_value(&Expr::Leaf(ExprLeaf::Template(vec![part(name), part(generated())])));
+    let named =
+        |name: &str| add_generator(stack("a", &[("role", name.into()), ("url", text.clone())]), &json!({}));
+    world.apply(named("app")).await.unwrap();
+    fail_update(&world, "url");
+    let request = world.request(named("api"));
     let applied = world.control.formae.apply(&world.admin, request).await.unwrap();
     world.control.operations.wait(&applied.operation.unwrap()).await.unwrap();
     let generator = listed(&world, &world.admin).await;
     let users: Vec<_> =
         generator.users.iter().map(|user| (user.label.as_str(), user.has_older_value)).collect();
-    assert_eq!(users, [("copy", false), ("role", false), ("url", false)]);
+    assert_eq!(users, [("url", false)]);
 }
 
 #[tokio::test(start_paused = true)]
