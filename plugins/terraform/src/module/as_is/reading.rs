@@ -56,18 +56,15 @@ impl Runner {
         resolved: &mut ResolvedCall,
         applied: &Call,
     ) -> Result<(), Failure> {
-        let is_guess = resolved.declared.as_ref().is_some_and(Declared::has_unknown);
+        let is_guess =
+            resolved.is_in_operation() && resolved.declared.as_ref().is_some_and(Declared::has_unknown);
         let Some(call) = self.declared_call(resolved)? else {
             return self.read_applied(resolved, applied).await;
         };
         match self.plan_root(resolved, &call).await {
             Ok(planned) => resolved.stored.state.clone_from(&planned.state),
             // The step plans with its final values next, and stops at any change that was not approved.
-            Err(Failure::Rejected(_)) if is_guess && resolved.is_in_operation() => {}
-            // The new code may need a value that does not exist yet, such as a new secret output of another root.
-            Err(failure @ Failure::Rejected(_)) if is_guess => {
-                return Box::pin(self.read_applied(resolved, applied)).await.map_err(|_| failure);
-            }
+            Err(Failure::Rejected(_)) if is_guess => {}
             Err(failure) => return Err(failure),
         }
         Ok(())

@@ -480,6 +480,11 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
     match (seen, &step.action) {
         // The plan may repair the target first.
         (Observation::Failed { .. }, _) if changed_targets(plan).contains(step.target.name.as_str()) => None,
+        // A root is read with its new code, which may need a value from an earlier step, such as a new secret output. Its own
+        // step plans it with that value, and stops at any change that was not shown.
+        (Observation::Failed { .. }, _) if is_module_call(&step.type_name) && awaits_value(plan, step) => {
+            None
+        }
         (Observation::Failed { message, .. }, _) => {
             let message =
                 format!("`{}` could not be read: {message}. Restore access and try again.", step.label);
@@ -493,6 +498,11 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
             Some(drifted(step, &format!("was changed{}", differences(step, properties))))
         }
     }
+}
+
+/// Whether a step refers to a resource that the plan changes.
+fn awaits_value(plan: &Plan, step: &Step) -> bool {
+    plan.steps.iter().any(|other| other.action.has_effect() && step.references.contains(&other.row))
 }
 
 /// The targets that a plan creates, changes or deletes.
