@@ -305,6 +305,8 @@ fn a_rollback_deletes_a_new_role_and_no_create_takes_over_a_forgotten_one() {
     run(&project, &rollback);
     assert_eq!(server.list("auth/token/roles").unwrap(), [""; 0]);
 
+    // The reverted source ends the protection of the rollback.
+    stack.apply("approle", &[]);
     stack.apply("approle", &[role]);
     run(&project, "state rm ci --yes");
     let error = stack.try_apply("approle", &[role]).expect_err("it is refused");
