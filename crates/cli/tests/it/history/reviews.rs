@@ -394,10 +394,9 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
 fn an_incomplete_rollback_fails_also_through_a_review() {
     let home = project();
     let declare_version = |version: &str| {
-        let url = format!(r#"formae.embed("{version} \(pw.gen.value)")"#);
+        let url = format!(r#"formae.value("pg://app:word@{version}").opaque"#);
         let user = format!(r#"new fs.File {{ label = "url"; path = "url"; secretContent = {url} }}"#);
-        let generator = r#"local pw = new formae.PasswordGenerator { label = "pw"; length = 24 }"#;
-        declare(&home, generator, &format!("pw\n{user}\n{}", file("a", version)));
+        declare(&home, "", &format!("{user}\n{}", file("a", version)));
     };
     declare_version("one");
     let first = apply(&home, "");

@@ -28,7 +28,7 @@ pub(super) async fn check(
         if warning.precise_code == Some(ErrorCode::UnmanagedContents)
             && let Some(Subject::Row(row)) = warning.subject.as_deref()
         {
-            contents.insert(row.clone(), warning.message.clone());
+            contents.insert(row.clone(), format!("it has gained data. {}", warning.message));
         }
     }
     let overwrites = if keeps_drift.is_empty() { Vec::new() } else { context.overwrites().await? };
