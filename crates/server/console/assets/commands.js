@@ -12,7 +12,7 @@ export function command(words, environment) {
   const before = environment ? ["--environment", environment] : [];
   const tenant = session.projects.length > 1 ? ["--project-id", session.project] : [];
   const all = ["formwork", ...before, ...words, ...tenant].filter((word) => word !== undefined);
-  return html`<code class="command">${clean(all.map(shellWord).join(" "))}</code>`;
+  return html`<code class="command">${all.map((word, at) => html`${at ? " " : ""}<span>${clean(shellWord(word))}</span>`)}</code>`;
 }
 
 /** The outputs of the stacks, which also name their files and environments. @returns {Promise<Map<string, Outputs>>} */

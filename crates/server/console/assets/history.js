@@ -112,7 +112,7 @@ async function loadLastValues(commands, name) {
     isDeleted ||= change.action === "delete";
     if (!isDeleted) break;
     if (change.diff) {
-      return html`<div class="section-title"><h2>Last values</h2><span class="quiet">Deleted since <a href=${to.operation(id)}>they were applied</a></span></div>
+      return html`<div class="section-title"><h2>Last values</h2><a href=${to.operation(id)}>Last apply before its deletion</a></div>
         <div class="card">${members(change.diff.desired)}</div>`;
     }
   }

@@ -7,9 +7,9 @@ import { file } from "./world.mjs";
 
 /** @import { Page } from "playwright-core" */
 
-/** Taps a button, and again in the same place once `next` is there. @param {Page} page @param {string} name @param {string} next */
+/** Taps a button, and at once the button `next` that this brings up. @param {Page} page @param {string} name @param {string} next */
 async function doubleTap(page, name, next) {
-  await button(page, name).click({ trial: true });
+  await button(page, name).hover();
   for (const target of [name, next]) {
     const box = await button(page, target).boundingBox();
     assert.ok(box);
@@ -80,10 +80,15 @@ export const TESTS = {
     assert.equal(await page.getByText("Last values").count(), 0);
 
     // A file cannot be created in a directory that does not exist.
-    const misplaced = 'new fs.File { label = "faq"; stack = "faq"; path = "missing/faq"; content = "" }';
-    const inDocs = [file("guide", "new").replace("path =", 'stack = "docs"; path ='), 'new formae.Stack { label = "faq" }'];
-    await world.run(["apply", world.declare("docs", [...inDocs, misplaced]), "--yes"], { fails: true });
-    await browser.open("bob", `operations/${(await world.api("commands/status?stack=faq")).Commands[0].CommandId}`);
+    const resources = [
+      'new formae.Stack { label = "faq" }',
+      'new fs.File { label = "guide"; stack = new formae.StackResolvable { label = "docs" }; path = "guide.txt"; content = "new" }',
+      'new fs.File { label = "faq"; stack = new formae.StackResolvable { label = "faq" }; path = "missing/faq"; content = "" }',
+    ];
+    const { stderr } = await world.run(["apply", world.declare("docs", resources), "--yes"], { fails: true });
+    assert.match(stderr, /there is no directory/);
+    const [failed] = (await world.api(`commands/status?stack=faq&project_id=${world.project}`)).Commands;
+    await browser.open("bob", `operations/${failed.CommandId}`);
     assert.match(await fact(page, "Stacks").innerText(), /docs\s+Success\s+faq\s+Failed/);
     await browser.inspectBoth(page, "operation-two-stacks");
   },
@@ -92,7 +97,7 @@ export const TESTS = {
     const forma = world.declare("front-desk", [file("hours", "nine to five")]);
     const settings = world.path("project", "formwork.json");
     const plain = fs.readFileSync(settings, "utf8");
-    fs.writeFileSync(settings, JSON.stringify({ ...JSON.parse(plain), environments: { dev: {}, prod: {} } }));
+    fs.writeFileSync(settings, JSON.stringify({ ...JSON.parse(plain), environments: { prod: {} } }));
     try {
       await world.run(["apply", forma, "--environment", "prod", "--yes"]);
       fs.writeFileSync(world.path("files", "front-desk", "hours.txt"), "ten to six");
@@ -109,6 +114,20 @@ export const TESTS = {
     }
   },
 
+  async "the commands of the pages of an empty tenant fill them"(world, browser) {
+    const { id } = await world.api("projects", { name: "vacant" });
+    world.declare("main", [file("welcome")]);
+    for (const [screen, text, confirms] of /** @type {const} */ ([
+      ["reviews", "Apply main", false],
+      ["", "1 resource", true],
+    ])) {
+      const page = await browser.open("bob", `${screen}?project=${id}`);
+      await world.paste((await commands(page))[0], { confirms });
+      await page.reload();
+      await sees(page, text);
+    }
+  },
+
   async "a drifted Terraform root shows the objects that differ"(world, browser) {
     const local = (/** @type {string} */ name) =>
       `resource "local_file" "${name}" {\n  filename = "${world.path("root", `${name}.txt`)}"\n  content = "${name}"\n}\n`;
@@ -117,8 +136,11 @@ export const TESTS = {
     fs.writeFileSync(world.path("root", "infra", "main.tf"), provider + local("kept") + local("lost"));
     const inRoot = { in: "root/infra" };
     await world.paste("tofu init", { ...inRoot, confirms: false });
+    // A running server accepts no code that is sent, but checks a root that its state already has.
+    await world.kill();
     await world.run(["import", "terraform", "--as-is", "--source", ".", "--stack", "infra", "--out", ".", "--yes"], inRoot);
     await world.run(["apply", "--yes"], inRoot);
+    await world.start();
     fs.rmSync(world.path("root", "lost.txt"));
 
     const page = await browser.open("bob", "drift?stack=infra");
