@@ -154,7 +154,8 @@ fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value
         if resources.iter().all(|resource| resource["status"] != "unreadable") {
             members.shift_remove("incomplete");
         }
-        let is_drifted = !resources.is_empty() || members.contains_key("behind");
+        let is_drifted =
+            !resources.is_empty() || members.contains_key("behind") || members.contains_key("unapplied");
         members.insert("drifted".to_owned(), is_drifted.into());
         members.insert("resources".to_owned(), resources.into());
     }

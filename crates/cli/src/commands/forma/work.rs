@@ -794,7 +794,10 @@ pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<Stri
 
 /// Says so if the query of a destroy has found nothing, which "No changes" does not tell.
 fn note_unmatched_query(planned: &FormaResult) {
-    if !planned.plan.changes.is_empty() || !planned.plan.refusals.is_empty() {
+    if !planned.plan.changes.is_empty()
+        || !planned.plan.settings.is_empty()
+        || !planned.plan.refusals.is_empty()
+    {
         return;
     }
     let context = crate::context::context();

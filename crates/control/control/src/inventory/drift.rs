@@ -82,6 +82,8 @@ pub struct StackDrift {
     pub computed: Vec<ResourceDrift>,
     /// The upstreams that have changed a value since it was applied with it.
     pub behind: Vec<ChangedUpstream>,
+    /// Whether a failed apply has left it without resources, and so behind its source.
+    pub is_unapplied: bool,
     /// The forma that it was last applied from, if it is behind.
     pub source_file: Option<String>,
 }
@@ -89,7 +91,7 @@ pub struct StackDrift {
 impl StackDrift {
     /// Whether anything is known to differ, or it is behind.
     pub fn has_drifted(&self) -> bool {
-        !self.resources.iter().all(is_unread) || !self.behind.is_empty()
+        !self.resources.iter().all(is_unread) || !self.behind.is_empty() || self.is_unapplied
     }
 
     /// Whether an object could not be read.
@@ -229,6 +231,7 @@ impl DriftReports {
         source: Option<&Forma>,
     ) -> Result<StackDrift, ControlError> {
         let mut rows = self.idle_rows(caller, id).await?;
+        let is_unapplied = is_forma_stack(id) && !rows.iter().any(Row::is_live);
         if let Some(forma) = source {
             self.pipeline.versions.adopt([id.clone()].into()).await?;
             let own: Vec<&Row> = rows.iter().collect();
@@ -296,6 +299,7 @@ impl DriftReports {
         Ok(StackDrift {
             stack: name.to_owned(),
             formation,
+            is_unapplied,
             checked,
             resources,
             computed,

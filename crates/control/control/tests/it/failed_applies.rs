@@ -137,6 +137,12 @@ async fn a_stack_without_resources_keeps_its_outputs_but_none_of_a_deleted_objec
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stack_without_resources_does_not_pass_a_drift_check() {
+    let world = without_resources().await;
+    assert!(world.control.drift_reports.stack(&world.admin, None, "db").await.unwrap().has_drifted());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stack_without_resources_still_expires() {
     let world = without_resources().await;
     tokio::time::sleep(Duration::from_secs(3601)).await;

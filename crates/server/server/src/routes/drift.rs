@@ -141,6 +141,7 @@ fn stack_view(drift: control::StackDrift) -> Json {
     let origins: Vec<_> = drift.resources.iter().map(origin).collect();
     let mut behind = wire::Behind::default();
     behind.behind = drift.behind.iter().map(changed_upstream).collect();
+    behind.unapplied = drift.is_unapplied;
     behind.source_file.clone_from(&drift.source_file);
     let view = wire::StackDrift {
         drifted: is_incomplete || drift.has_drifted(),
