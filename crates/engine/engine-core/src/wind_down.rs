@@ -101,9 +101,15 @@ impl Recovery {
 
     /// The operation's failure, if it fails only because it was interrupted.
     pub(crate) fn interruption(&self, progress: &Progress) -> Option<Failure> {
-        let is_cause = self.wind_down.as_ref()?.was_healthy && progress.facts.canceled.is_some();
-        let message = "The operation was interrupted. Its remaining steps are left to the next plan.";
-        is_cause.then(|| Failure::new(ErrorCode::Canceled, message))
+        if !self.wind_down.as_ref()?.was_healthy || progress.facts.canceled.is_none() {
+            return None;
+        }
+        let mut message =
+            "The operation was interrupted. Its remaining steps are left to the next plan.".to_owned();
+        if let Some(step) = progress.facts.failures.iter().find(|step| progress.is_unknown(**step)) {
+            message = format!("{message} {}", progress.last_failure(TrackKey::forward(*step)).message);
+        }
+        Some(Failure::new(ErrorCode::Canceled, message))
     }
 
     /// Adds to the operation's failure that its rollback has kept objects, if it has.

@@ -92,6 +92,16 @@ async fn a_reverted_release_starts_no_further_step() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_change_by_hand_after_a_kill_is_still_drift() {
+    let mut scene = Scene::with(pair(&json!(1))).await;
+    scene.world.provider.next(Operation::Update, "first", How::Hang);
+    let release = scene.start(scene.world.request(pair(&json!(2)))).await;
+    scene.kill(&release).await;
+    scene.world.put("first", "by hand");
+    assert_eq!(scene.world.apply(pair(&json!(2))).await.unwrap_err().code, ErrorCode::Drifted);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_later_server_deletes_nothing_for_a_killed_destroy() {
     let mut scene = Scene::with(pair(&json!(1))).await;
     let World { control, admin, provider, .. } = &scene.world;
@@ -156,7 +166,8 @@ async fn the_next_plan_finishes_a_rotation_with_the_stored_value() {
         }
         let new = scene.values("value");
         assert!(new[0] == new[1] && new != old, "{how:?}");
-        assert!(matches!(how, How::Hang) || new[0] == halfway[0], "repeated: {is_repeated}");
+        // Only a second rotation draws another value.
+        assert!(matches!(how, How::Hang) || is_repeated || new[0] == halfway[0]);
         scene.assert_applied(declared.clone()).await;
     }
 }

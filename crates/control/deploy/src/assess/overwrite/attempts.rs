@@ -1,11 +1,12 @@
-//! The values that failed operations sent to objects which did not become ready.
+//! The values that failed operations sent to objects which did not become ready, or whose update got no answer.
 //!
 //! The row of such an object still has the earlier values. Only the plans of those operations distinguish Formwork's
 //! own change from one that was made by hand afterwards.
 
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Condition, Json, Observation, OperationStatus, Path, Planned, Row, RowId, RowRef, Step, Stored,
+    Action, Certainty, Condition, Json, Observation, OperationStatus, Path, Planned, Row, RowId, RowRef,
+    Step, Stored,
 };
 use formwork_planner::{PatchMark, with_values};
 use formwork_services::error::ControlError;
@@ -15,11 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How many of a project's latest operations are searched.
 pub(super) const MAX_OPERATIONS: usize = 200;
 
-/// By unready row, the declarations that were sent for it. Those of patches are left out, so that their values are
+/// By such a row, the declarations that were sent for it. Those of patches are left out, so that their values are
 /// drift. A row with an interrupted patch has an entry too.
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
-/// Collects the declarations that unsuccessful operations sent for the plan's unready rows.
+/// Collects the declarations that unsuccessful operations sent for the plan's unready and uncertain rows.
 ///
 /// A row has no entry if those operations are not found. Nor has a row whose create never ended: without a
 /// response, values that the provider has only normalised would look like changes.
@@ -28,7 +29,13 @@ pub(crate) async fn find_attempts(
     prepared: &PreparedPlan,
 ) -> Result<Attempts, ControlError> {
     let is_present = |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
-    let unready: Vec<&Row> = prepared.rows.iter().filter(|row| row.is_unready() && is_present(row)).collect();
+    let is_uncertain =
+        |row: &Row| row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Uncertain);
+    let written: Vec<&Row> = prepared
+        .rows
+        .iter()
+        .filter(|row| (row.is_unready() || is_uncertain(row)) && is_present(row))
+        .collect();
     let mut attempts = Attempts::new();
     let is_reconcile = prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.is_reconcile);
     for row in &prepared.rows {
@@ -38,19 +45,19 @@ pub(crate) async fn find_attempts(
             attempts.insert(row.id.clone(), Vec::new());
         }
     }
-    if unready.is_empty() {
+    if written.is_empty() {
         return Ok(attempts);
     }
     let mut created = BTreeSet::new();
     let latest = services.reader.latest_operations(&prepared.plan.project, None, MAX_OPERATIONS).await?;
     for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
-        let is_related = unready.iter().any(|row| record.stacks.contains(&row.stack));
+        let is_related = written.iter().any(|row| record.stacks.contains(&row.stack));
         if record.status == OperationStatus::Succeeded || !is_related {
             continue;
         }
         let Some(plan) = services.reader.plan(&record.id).await? else { continue };
         for step in &plan.steps {
-            if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after) {
+            if let (Some(row), Some(after)) = (written.iter().find(|row| writes(step, row)), &step.after) {
                 let sent = attempts.entry(row.id.clone()).or_default();
                 if !(is_reconcile && is_new_patch(step, row)) {
                     sent.push(after.clone());

@@ -218,7 +218,7 @@ fn narrow_by_marks(
     !changes.is_empty()
 }
 
-/// Whether a live value of an unready object may be that of a write which failed to become ready.
+/// Whether a live value may be that of a write which failed to become ready, or got no answer.
 fn is_attempted(
     services: &Services,
     row: &Row,
@@ -226,13 +226,11 @@ fn is_attempted(
     path: &Path,
     attempts: &Attempts,
 ) -> bool {
-    let (true, Some(object), Observation::Present { properties, .. }) =
-        (row.is_unready(), &row.current, seen)
-    else {
+    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
         return false;
     };
     let (Some(sent), Some(rules)) = (attempts.get(&row.id), services.catalog.get(&object.type_name)) else {
-        return true;
+        return row.is_unready();
     };
     // An attempt explains the live value if its own value was secret or unknown, or does not differ.
     let explains = |after: &Planned| {
