@@ -3,12 +3,14 @@
 
 use super::lookups;
 use crate::args::FormaDestroy;
+use crate::commands::applied_outputs;
 use crate::commands::environment_stacks::list;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::StateEntry;
 use formwork_client::forma::all::{self, AllInput};
+use formwork_client::project::id::Source;
 use formwork_forma::{Forma, Resource};
 
 /// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any.
@@ -27,8 +29,13 @@ pub(super) async fn find(
     let entries: Vec<StateEntry> = list(session.client(), "/state", arguments.project_id.as_deref()).await;
     let is_same =
         |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
-    let stacks = crate::commands::known_project::stacks_of(forma);
-    let mut dropped: Vec<_> = entries.iter().filter(|entry| stacks.contains(entry.stack.as_str())).collect();
+    // Only the stacks that this forma has last applied can lose a dropped resource.
+    let file = given.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
+    let mut stacks = applied_outputs::of_all(session, arguments.project_id.as_deref()).await;
+    stacks
+        .retain(|own| forma.part_of(&own.stack).map_or(own.source_file == file, |part| !part.is_unevaluated));
+    let is_own = |stack: &str| stacks.iter().any(|own| own.stack == stack);
+    let mut dropped: Vec<_> = entries.iter().filter(|entry| is_own(&entry.stack)).collect();
     dropped.retain(|entry| !forma.resources.iter().any(|own| is_same(own, entry)));
     if dropped.is_empty() {
         return Ok(Vec::new());
@@ -48,9 +55,9 @@ pub(super) async fn find(
         )));
     }
     // A namesake that is applied in its own stack is another resource.
-    whole.resources.retain(|other| {
-        !stacks.contains(&*other.stack) && !entries.iter().any(|entry| is_same(other, entry))
-    });
+    whole
+        .resources
+        .retain(|other| !is_own(&other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
     let labels: Vec<_> =
         whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
     dropped.retain(|entry| labels.iter().any(|label| label.as_str() == entry.label));

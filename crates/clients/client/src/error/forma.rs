@@ -57,6 +57,8 @@ pub enum UsageError {
     MissingValue { name: String },
     #[error("`{}` and `{}` both set `{name}`; unset one", keys[0], keys[1])]
     VariableTwice { name: String, keys: [String; 2] },
+    #[error("`{name}` in `{}` is not a variable, and `{meant}` gets no value. Correct the name, or set both", path.display())]
+    MisspeltVariable { name: String, meant: String, path: PathBuf },
     #[error(
         "`{key}` is set, but an assistant may not read it, so its variable would lose that value. The person can \
          start `formwork mcp` with `--env {key}`"

@@ -4,7 +4,7 @@ use super::host::FormaHost;
 use super::properties::described;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
-use crate::error::{AllError, FileError};
+use crate::error::{AllError, UsageError};
 use crate::settings::Assignment;
 use formwork_core_model::Suggest;
 use formwork_forma::Forma;
@@ -19,7 +19,7 @@ pub(super) struct SharedVariables {
     /// Whether a forma uses a variable, by its file and its key there.
     of_files: BTreeMap<(PathBuf, String), bool>,
     /// The errors for those of them that are typos, unless another forma uses them.
-    typos: BTreeMap<(PathBuf, String), FileError>,
+    typos: BTreeMap<(PathBuf, String), UsageError>,
 }
 
 impl SharedVariables {

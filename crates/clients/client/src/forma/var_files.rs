@@ -245,16 +245,14 @@ impl<'a> Variables<'a> {
 
     /// The error for a variable of a file whose name is a typo for a declared one that gets no value. Any other unused name
     /// may be meant for another forma or template.
-    pub(super) fn misspelt(&self, name: &str, flags: &[Assignment]) -> Option<FileError> {
+    pub(super) fn misspelt(&self, name: &str, flags: &[Assignment]) -> Option<UsageError> {
         let given = self.found.get(name).filter(|_| !self.is_declared(name))?;
         let has_value = |own: &str| self.found.contains_key(own) || flags.iter().any(|flag| flag.name == own);
         let meant = Suggest::default()
             .nearest(name, self.declared.iter().map(String::as_str))
             .filter(|meant| Suggest::is_typo(name, meant) && !has_value(meant))?;
-        let problem = format!(
-            "`{name}` is not a variable, and `{meant}` gets no value. Correct the name, or set `{meant}` too"
-        );
-        Some(FileError::invalid(given.file?, problem))
+        let path = given.file?.to_owned();
+        Some(UsageError::MisspeltVariable { name: name.to_owned(), meant: meant.to_owned(), path })
     }
 
     /// Checks that no variable would take its default because of a typo in a file.

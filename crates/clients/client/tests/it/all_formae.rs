@@ -199,7 +199,7 @@ fn a_typo_in_a_shared_file_fails_unless_another_forma_has_that_variable() {
         };
         check(&json!(["main.pkl", "other.pkl"])).unwrap();
         let error = check(&json!(["main.pkl"])).unwrap_err().to_string();
-        assert!(error.contains("`names` is not a variable"), "{error}");
+        assert!(error.contains("`names` in `values.yaml` is not a variable"), "{error}");
     });
 }
 

@@ -100,7 +100,10 @@ fn a_typo_in_a_variable_file_fails_only_if_its_variable_gets_no_value() {
             load(&context, &["values.yaml".into()], flags).map(drop).map_err(|error| error.to_string())
         };
         let error = with("nmae: blog\n", &[]).unwrap_err();
-        assert!(error.contains("`nmae` is not a variable, and `name` gets no value"), "{error}");
+        assert!(
+            error.contains("`nmae` in `values.yaml` is not a variable, and `name` gets no value"),
+            "{error}"
+        );
         assert_eq!(with("nmae: blog\n", &["name"]), Ok(()));
         assert_eq!(with("nmae: blog\nname: blog\n", &[]), Ok(()));
         assert_eq!(with("minSize: 1\nregion: eu\n", &[]), Ok(()));
