@@ -105,7 +105,7 @@ fn a_plan_and_an_apply_read_each_object_once_and_a_saved_plan_is_checked() {
 }
 
 #[test]
-fn an_output_that_copies_a_secret_is_secret_and_a_failed_run_outdates_the_list_of_objects() {
+fn an_output_that_copies_a_secret_is_secret_and_a_failed_run_reports_its_objects() {
     let code = r#"resource "terraform_data" "copy" { input = sensitive(upper("hidden-word")) }
 output "copy" { value = terraform_data.copy.output }
 "#;
