@@ -62,7 +62,7 @@ fn an_output_that_is_not_applied_yet_stops_neither_a_check_nor_a_destroy_of_all(
     home.write("billing.conf", "by hand");
     let drift = home.run(&["drift", "--all", "--detailed-exitcode"]);
     assert_eq!(drift.code, Some(10), "{}", drift.stderr);
-    assert!(drift.stderr.contains("1 changed (of 3 checked)"), "{}", drift.stderr);
+    assert!(drift.stderr.contains("1 changed · 1 stack behind (of 3 checked)"), "{}", drift.stderr);
 
     // The stack that the file has applied is no longer the one that it names.
     home.write("main.pkl", reading("invoices", "host"));

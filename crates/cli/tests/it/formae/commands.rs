@@ -521,11 +521,11 @@ fn what_a_plugin_refuses_for_certain_is_no_plan() {
     home.write("p/main.pkl", forma("new fs.File { label = \"a\"; path = \"x\"; content = \"\" }"));
     home.run(&["apply", "p/main.pkl", "--mode", "reconcile", "--yes"]).ok();
     // Targets go when nothing else is declared, and what lives there only if that is asked for.
-    home.write("p/main.pkl", forma(""));
-    let refused = home.run(&["destroy", "p/main.pkl", "--yes"]).exits(1);
+    home.write("p/targets.pkl", forma("").replace("new formae.Stack { label = \"s\" }", ""));
+    let refused = home.run(&["destroy", "p/targets.pkl", "--yes"]).exits(1);
     assert!(refused.stderr.contains("cascade"), "{}", refused.stderr);
     assert!(root.join("x").exists());
-    home.run(&["destroy", "p/main.pkl", "--on-dependents", "cascade", "--yes"]).ok();
+    home.run(&["destroy", "p/targets.pkl", "--on-dependents", "cascade", "--yes"]).ok();
     assert!(!root.join("x").exists());
     let targets = home.json(&["inventory", "targets", "--output-consumer", "machine"]);
     assert!(!targets.to_string().contains("LOCAL"), "{targets}");
