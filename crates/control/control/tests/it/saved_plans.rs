@@ -303,9 +303,9 @@ async fn the_outputs_of_a_failed_apply_are_not_looked_up() {
     // The way out is either the resource, or a source that does without it.
     for count in [1, 2] {
         let name = format!("after {count}");
+        let earlier = look_up(&world).await.unwrap().values;
         fails(publishing(2, &name)).await;
-        let refused = look_up(&world).await.unwrap_err();
-        assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::LookupFailed));
+        assert_eq!(look_up(&world).await.unwrap().values, earlier);
         world.apply(publishing(count, &name)).await.unwrap();
         assert_eq!(look_up(&world).await.unwrap().values, json!({ "name": name }));
     }
