@@ -9,6 +9,7 @@ use formwork_core_model::{
 use formwork_identity::{ClientReport, Principal};
 use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, StoreError, StoredObject};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -73,13 +74,15 @@ pub struct StartedIn {
 
 impl Provenance {
     /// The circumstances of an operation. A damaged entry counts as empty, so that it keeps no recovery from ending it.
-    pub async fn load(
-        reader: &dyn Reader,
-        project: &ProjectId,
-        operation: &OperationId,
-    ) -> Result<Self, StoreError> {
-        let entry = reader.history_of(operation, &HistorySubject::About(project).key()).await?;
-        Ok(entry.and_then(|entry| read_entry(entry).ok()).unwrap_or_default())
+    pub fn load<'a>(
+        reader: &'a dyn Reader,
+        project: &'a ProjectId,
+        operation: &'a OperationId,
+    ) -> BoxFuture<'a, Result<Self, StoreError>> {
+        Box::pin(async move {
+            let entry = reader.history_of(operation, &HistorySubject::About(project).key()).await?;
+            Ok(entry.and_then(|entry| read_entry(entry).ok()).unwrap_or_default())
+        })
     }
 
     /// The number of changes of resources in a plan, by action.
