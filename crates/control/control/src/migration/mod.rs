@@ -20,7 +20,7 @@ const DISPLACEMENTS: &str = "target_displacements";
 /// The note that runs were indexed, which they now always are.
 const RUN_INDEX: &str = "unfinished_work_index";
 
-/// The conversion of records to store format 12.
+/// The conversion of records to the present store format.
 #[derive(Clone, Copy, Debug)]
 pub struct Migration;
 

@@ -99,7 +99,7 @@ fn a_newer_format_is_refused_and_left_alone() {
     let file = File::new();
     tamper(&file.path(), "UPDATE meta SET value = '99' WHERE key = 'format'");
     let refused = SqliteStore::open(file.path(), &file.options).map(drop);
-    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 12 })), "{refused:?}");
+    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 13 })), "{refused:?}");
 }
 
 #[tokio::test]
