@@ -64,8 +64,11 @@ fn a_root_follows_the_outputs_of_the_stack_that_has_its_remote_state() {
     applied.run("plan app/main.pkl --detailed-exitcode").ok();
 
     // A saved plan reads the root before its first change, when the new secret does not exist yet.
-    let output = "output \"key\" {\n  value = sensitive(terraform_data.key.id)\n  sensitive = true\n}\n";
-    applied.home.write("tf/key.tf", format!("resource \"terraform_data\" \"key\" {{}}\n{output}"));
+    let output = "output \"key\" {\n  value = terraform_data.key.input\n  sensitive = true\n}\n";
+    applied.home.write(
+        "tf/key.tf",
+        format!("resource \"terraform_data\" \"key\" {{ input = sensitive(\"a later secret\") }}\n{output}"),
+    );
     applied.home.write("app/key.tf", "resource \"terraform_data\" \"key\" { input = local.base.key }\n");
     applied.run("plan --all --plan-out both.plan").ok();
     applied.run("apply --plan both.plan --yes").ok();
