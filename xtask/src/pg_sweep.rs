@@ -15,8 +15,8 @@ const FORMA: &str = include_str!("pg_sweep.pkl");
 const PLUGIN: &str = "plugins/postgres/v0.1.0";
 /// The create, the update and the destroy, in the order in which a round runs them.
 const PHASES: [&str; 3] = [
-    "apply 1.pkl --mode reconcile --yes",
-    "apply 2.pkl --mode reconcile --yes",
+    "apply 1.pkl --mode reconcile --take-over --yes",
+    "apply 2.pkl --mode reconcile --take-over --yes",
     "destroy --query stack:s --yes",
 ];
 /// A command is killed after at most this many lines of progress; each phase prints more.
