@@ -418,7 +418,7 @@ async fn a_part_of_an_operation_gives_neither_its_plan_nor_its_events_nor_the_ri
     let id = bench.start(things("a=1 other/b=1")).await;
     let owner = bench.world.caller("owner", &[allow("stacks:*", "stack:app")]);
 
-    assert_eq!(Vec::from_iter(bench.status(&owner, &id).await.unwrap().stacks.into_keys()), ["app"]);
+    assert_eq!(bench.status(&owner, &id).await.unwrap().stacks.into_keys().collect::<Vec<_>>(), ["app"]);
     assert_eq!(control.history.plan(&owner, &id).await.unwrap_err().code, ErrorCode::Forbidden);
     assert!(control.operations.events(&owner, &id, 0, 10).await.is_err());
     assert!(control.operations.cancel(&owner, &id, false).await.is_err());
