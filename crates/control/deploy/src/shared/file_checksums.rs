@@ -68,9 +68,13 @@ impl Checksums {
     /// sandbox.
     pub fn content(&self, location: &Path, limit: usize) -> Option<FileContent> {
         self.metadata(location).filter(|metadata| metadata.is_file() && metadata.len() <= limit as u64)?;
-        let read = || {
+        let read = || -> std::io::Result<Vec<u8>> {
+            let file = File::open(location)?;
+            // The sandbox does not hide this process's own files in `/proc`. Their length is 0.
+            let length = file.metadata()?.len().min(limit as u64 + 1);
             let mut bytes = Vec::new();
-            File::open(location)?.take(limit as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+            file.take(length).read_to_end(&mut bytes)?;
+            Ok(bytes)
         };
         let bytes = self.sandbox.as_ref().map_or_else(read, |sandbox| sandbox.run(read)).ok()?;
         (bytes.len() <= limit).then(|| Secret::new(bytes).into())
@@ -205,6 +209,12 @@ mod tests {
         let before = sum(&at("code")).expect("it is read");
         fs::write(at("data/key"), "another").expect("written");
         assert_eq!(sum(&at("code")), Some(before));
+    }
+
+    #[test]
+    fn a_plan_carries_nothing_about_the_process_that_makes_it() {
+        let content = Checksums::new(HostPaths::default()).content(Path::new("/proc/self/status"), 1 << 20);
+        assert!(content.is_none_or(|content| content.expose().is_empty()));
     }
 
     #[test]
