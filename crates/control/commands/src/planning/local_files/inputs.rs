@@ -4,6 +4,7 @@ use super::{LocalFiles, NamedFile, checksums_beside, output_of};
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, FileContent, InputFile, Plan, Planned, Row, RowId, Step};
 use formwork_deploy::shared::file_checksums::Checksums;
+use formwork_engine_core::namespace_of;
 use formwork_planner::PlanOutput;
 use formwork_secret::for_each_text;
 use formwork_services::error::ControlError;
@@ -141,7 +142,7 @@ impl LocalFiles<'_> {
     }
 
     /// Whether the step's own module writes a file, or a step that it waits for may. That is a module, a step that mentions the
-    /// file's name, or any under `dependsOn`.
+    /// file's name, or one under `dependsOn`. The cloud that gets an upload builds no local file.
     fn may_be_built(&self, plan: &Plan, step: &Step, file: &NamedFile) -> bool {
         let file_name = file.location.file_name().unwrap_or_default().to_string_lossy();
         let mentions_it = |other: &Step| {
@@ -152,10 +153,15 @@ impl LocalFiles<'_> {
                 && self.catalog.hints().upload(&other.type_name).is_none_or(|name| properties[name].is_null())
         };
         let has_depends_on = !step.metadata.lifecycle().depends_on.is_empty();
+        let cloud = self.is_uploaded(&step.type_name, file).then(|| namespace_of(&step.type_name));
+        let is_awaited_builder = |other: &Step| {
+            has_depends_on && !other.is_target() && cloud != Some(namespace_of(&other.type_name))
+        };
         let runs = |other: &&Step| other.action.has_effect() || other.action == Action::Read;
         let mut earlier = plan.steps.iter().filter(runs).filter(|other| step.references.contains(&other.row));
-        earlier.any(|other| has_depends_on || self.catalog.is_group(&other.type_name) || mentions_it(other))
-            || self.is_written_inside(step, file)
+        earlier.any(|other| {
+            is_awaited_builder(other) || self.catalog.is_group(&other.type_name) || mentions_it(other)
+        }) || self.is_written_inside(step, file)
     }
 
     /// Whether an object or a data source in the step's module has written a file.

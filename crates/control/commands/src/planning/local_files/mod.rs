@@ -248,7 +248,8 @@ fn collect(value: &Json, path: &mut Path, is_named: bool, found: &mut Vec<(Path,
             }
         }
         Json::Object(members) => {
-            for (name, member) in members {
+            // A container's mount is not sent, and may change all the time.
+            for (name, member) in members.iter().filter(|(name, _)| name.as_str() != "mounts") {
                 path.push(Segment::Key(name.as_str().into()));
                 collect(member, path, may_name_sent_file(name), found);
                 path.pop();

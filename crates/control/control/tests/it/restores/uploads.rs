@@ -208,6 +208,28 @@ async fn a_file_that_an_earlier_step_may_write_is_no_input() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_upload_that_waits_for_an_object_of_its_own_cloud_is_an_input() {
+    let service = Service::new().await;
+    let mut forma = with(things("api=1 role=1"), "/Resources/0/Properties/source", json!(service.archive()));
+    forma["Resources"][0]["DependsOn"] =
+        json!([{ "$res": true, "$label": "role", "$type": THING, "$stack": "app" }]);
+    service.build("reviewed");
+    let text = service.save(forma).await;
+    service.build("unreviewed");
+    service.apply_file(&text).await.unwrap();
+    assert_eq!(service.running_code(), "reviewed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_folder_that_a_container_mounts_may_change() {
+    let service = Service::new().await;
+    let uses = json!({ "mounts": [{ "source": service.checkout.path() }] });
+    let forma = with(things("api=1"), "/Resources/0/Properties/uses", uses.clone());
+    service.confirm_after_build(forma).await.unwrap();
+    assert_eq!(service.bench.get("api", "uses"), uses);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_uploads_the_earlier_bytes() {
     let service = Service::new().await;
     let good = service.succeed("good").await;
