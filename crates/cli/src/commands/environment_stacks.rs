@@ -158,11 +158,7 @@ fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
 }
 
 /// Fetches a list, which is empty if the request fails. The command's own request then reports the failure.
-pub(super) async fn list<T: DeserializeOwned>(
-    client: &Client,
-    path: &str,
-    project_id: Option<&str>,
-) -> Vec<T> {
+async fn list<T: DeserializeOwned>(client: &Client, path: &str, project_id: Option<&str>) -> Vec<T> {
     let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
     let answer = client.request(HttpMethod::Get, path, &query, None).await;
     answer.ok().and_then(|answer| decode(&answer.body?).ok()).unwrap_or_default()

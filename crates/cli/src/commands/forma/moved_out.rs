@@ -3,17 +3,20 @@
 
 use super::lookups;
 use crate::args::FormaDestroy;
-use crate::commands::applied_outputs;
-use crate::commands::environment_stacks::list;
+use crate::commands::answer::send_request;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
-use formwork_api::StateEntry;
+use formwork_api::view::decode;
+use formwork_api::{HttpMethod, StackOutputs, StateEntry};
+use formwork_client::error::AllError;
 use formwork_client::forma::all::{self, AllInput};
 use formwork_client::project::id::Source;
 use formwork_forma::{Forma, Resource};
+use std::sync::Arc;
 
-/// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any.
+/// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any. Whatever cannot be
+/// read is an error, since the destroy deletes each dropped resource that is not returned.
 pub(super) async fn find(
     session: &Session,
     arguments: &FormaDestroy,
@@ -22,16 +25,19 @@ pub(super) async fn find(
     let context = context();
     let given = &arguments.forma;
     if given.all.is_given() && given.all.from.is_none()
-        || all::listed_files(&context).unwrap_or_default().is_empty()
+        || matches!(all::listed_files(&context), Err(AllError::NoProject | AllError::NoFormae { .. }))
     {
         return Ok(Vec::new());
     }
-    let entries: Vec<StateEntry> = list(session.client(), "/state", arguments.project_id.as_deref()).await;
+    let query = Vec::from_iter(arguments.project_id.as_deref().map(|id| ("project_id", id)));
+    let state = send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?;
+    let entries: Vec<StateEntry> = decode(&state)?;
     let is_same =
         |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
     // Only the stacks that this forma has last applied can lose a dropped resource.
     let file = given.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
-    let mut stacks = applied_outputs::of_all(session, arguments.project_id.as_deref()).await;
+    let applied = send_request(session, HttpMethod::Get, "/outputs", &query, None, &Arc::default()).await?;
+    let mut stacks: Vec<StackOutputs> = decode(&applied)?;
     stacks
         .retain(|own| forma.part_of(&own.stack).map_or(own.source_file == file, |part| !part.is_unevaluated));
     let is_own = |stack: &str| stacks.iter().any(|own| own.stack == stack);
@@ -60,6 +66,13 @@ pub(super) async fn find(
         .retain(|other| !is_own(&other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
     let labels: Vec<_> =
         whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
-    dropped.retain(|entry| labels.iter().any(|label| label.as_str() == entry.label));
-    Ok(dropped.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect())
+    let mut moved = Vec::new();
+    for entry in dropped {
+        // An alias may name the stack too.
+        let address = format!("{}/{}", entry.stack, entry.label);
+        if labels.iter().any(|label| label.as_str() == entry.label || label.as_str() == address) {
+            moved.push(address);
+        }
+    }
+    Ok(moved)
 }

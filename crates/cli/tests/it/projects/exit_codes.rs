@@ -29,8 +29,14 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     says(&home, "drift --all --detailed-exitcode", 10, "behind its source");
     run(&home, "destroy b.pkl --yes").ok();
 
-    // A resource that has moved to another listed forma is not deleted.
+    // A resource that has moved to another listed forma is not deleted, nor while the list cannot be read.
     home.write("site/a.pkl", forma(&out, "a", "1"));
+    home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl", "gone.pkl"]}"#);
+    says(&home, "destroy a.pkl --yes", 1, "gone.pkl");
+    home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl"]}"#);
+    let aliased = with_extra("b").replace(r#"label = "extra""#, r#"label = "moved"; alias = "a/extra""#);
+    home.write("site/b.pkl", aliased);
+    says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     home.write("site/b.pkl", with_extra("b"));
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     assert!(out.join("extra").exists() && !out.join("a").exists());
