@@ -242,6 +242,25 @@ async fn a_destroy_only_names_the_resources_of_a_patch_or_of_another_file() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_destroy_only_names_a_resource_that_a_patch_has_moved_into_its_stack() {
+    let world = three_applied().await;
+    for (mode, stack) in [(Mode::Reconcile, "other"), (Mode::Patch, "old")] {
+        let mut other = in_stack(stack, None, 4);
+        other["Resources"] = json!([other["Resources"][3]]);
+        other["Resources"][0]["Properties"]["uses"] = json!("nothing");
+        if mode == Mode::Patch {
+            other["Resources"][0]["Alias"] = json!("other/a3");
+        }
+        let request =
+            ApplyForma { mode, options: from_file("other.pkl"), ..with_variables(&world, other, &[]) };
+        left_behind(&world, request).await;
+    }
+    let own = with_variables(&world, in_stack("old", None, 3), &[]);
+    assert_eq!(destroy(&world, own).await, [ErrorCode::ResourcesRemain]);
+    assert_eq!(world.provider.names(), ["a3"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_query_fails_for_a_stack_that_never_existed_but_not_for_a_destroyed_one_or_a_pattern() {
     let world = three_applied().await;
     let not_found = Err(ErrorCode::ResourceNotFound);

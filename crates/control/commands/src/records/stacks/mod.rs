@@ -97,7 +97,7 @@ pub struct StackDoc {
     /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) resources_file: Option<String>,
-    /// The resources that another file has added with `--only` or `--exclude`. A destroy of the stack's file leaves them.
+    /// The resources that another file has added with `--only` or `--exclude`, or moved in with a patch. A destroy of the stack's file leaves them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) added_by_other_files: BTreeSet<Label>,
     /// The stack that it was before its last rename.
@@ -479,12 +479,16 @@ pub(super) fn record_writes(
                 after.source_file.clone_from(&before.source_file);
                 after.resources_file.clone_from(&before.resources_file);
             }
-            for step in plan.steps.iter().filter(|step| step.stack == *id) {
-                if after.resources_file == origin.file {
-                    after.added_by_other_files.remove(&step.label);
-                } else if step.row.existing().is_none() {
-                    after.added_by_other_files.insert(step.label.clone());
-                }
+        }
+        let is_own_file = after.resources_file == origin.file;
+        for step in plan.steps.iter().filter(|step| step.stack == *id) {
+            // What a patch creates has a mark in its row.
+            let is_added = records_origin && step.row.existing().is_none()
+                || step.move_source().is_some_and(|source| source.stack.is_some());
+            if is_own_file && records_origin {
+                after.added_by_other_files.remove(&step.label);
+            } else if !is_own_file && is_added {
+                after.added_by_other_files.insert(step.label.clone());
             }
         }
         after.source_environment = origin.environment_after(mode, &before);
