@@ -109,6 +109,8 @@ pub(super) struct Applied {
 pub(super) struct KeptParts {
     /// Why its replacement is not deleted although its earlier object returns. The next plan has that delete.
     pub(super) replacement: Option<Reason>,
+    /// Whether it stays only for the sake of another resource, so that no flag for itself helps.
+    pub(super) is_needed: bool,
     /// Whether it keeps its stack, label and target.
     pub(super) place: bool,
     /// The properties whose return its plugin has refused, each with the reason.

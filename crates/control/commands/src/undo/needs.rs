@@ -31,6 +31,7 @@ pub(super) fn keep_needed(changes: &mut Changes) {
             others.filter_map(|(id, other)| Some((id.clone(), need(changes, user, other)?))).collect();
         for (id, need) in needs {
             let Some(change) = changes.get_mut(&id) else { continue };
+            change.kept.is_needed = true;
             match need {
                 Need::Whole(text) => change.leave(Reason::new(cause.clone(), &text)),
                 Need::Object(text) => change.keep_object(Reason::new(cause.clone(), &text)),

@@ -1,7 +1,8 @@
 //! A delete includes the objects that go with it.
 
+use crate::generators::rollback_to;
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions};
+use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions, RollBack};
 use formwork_core_model::{ErrorCode, Json, Subject};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
@@ -141,6 +142,28 @@ async fn unknown_contents_stop_a_plan_only_while_a_resource_could_be_among_them(
     let warnings = destroy(&world, "stack:app").await.unwrap();
     assert!(warnings[0].starts_with("Cannot find out what deleting"), "{warnings:?}");
     assert_eq!(world.provider.names(), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_deletes_an_object_with_unknown_contents_only_if_it_is_forced() {
+    let world = world(stack("other", &["unrelated"])).await;
+    let good = world.control.formae.apply(&world.admin, world.request(stack("app", &["item"]))).await;
+    let good = good.unwrap().operation.unwrap();
+    world.succeeds(&good).await;
+    // No other resource is at its target, so an apply would only warn.
+    let mut release = stack("app", &["item", "sealed"]);
+    let target = json!({ "Label": "there", "Namespace": "MEM", "Config": { "Host": "two" } });
+    release["Targets"].as_array_mut().unwrap().push(target);
+    release["Resources"][1]["Target"] = json!("there");
+    world.apply(release).await.unwrap();
+
+    let mut request = RollBack { stack: "app".to_owned(), ..rollback_to(good) };
+    let refused = world.control.formae.roll_back(&world.admin, &request).await.map(drop).unwrap_err();
+    assert_eq!(only_error(&refused).0, "contents-unknown");
+    request.force.push("sealed".to_owned());
+    let applied = world.control.formae.roll_back(&world.admin, &request).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
+    assert!(world.provider.names().iter().all(|name| name != "sealed"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -320,8 +320,22 @@ async fn a_rollback_keeps_ignored_paths_and_brings_back_no_consent_to_a_loss() {
     assert_eq!((world.tables("name"), world.tables("comment")), (json!(["a"]), json!(["by hand"])));
 
     world.applied(ignoring(setting(shop("a=a"), "columns", 2.into()))).await;
-    let refused = world.rolled_back(back_to(&first)).await.unwrap_err();
-    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::ChangeRejected));
+    world.rolled_back(back_to(&first)).await.unwrap();
+    assert_eq!(world.tables("columns"), json!([2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_names_a_table_that_would_lose_a_column_and_returns_the_rest() {
+    let world = world().await;
+    let first = world.applied(shop("a=a")).await;
+    world.applied(setting(shop("a=a b=b"), "columns", 2.into())).await;
+
+    let applied = world.control.formae.roll_back(&world.admin, &back_to(&first)).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
+    let left = &applied.planned.warnings[0];
+    assert_eq!(left.precise_code, Some(ErrorCode::CannotRollBack));
+    assert_eq!(left.message, "`a` is not rolled back: data would be lost");
+    assert_eq!(world.tables("columns"), json!([2]));
 }
 
 /// INV-25.

@@ -14,13 +14,13 @@ use crate::records::stacks::{NamedStack, StackDoc, rolled_back};
 use crate::start::{AppliedForma, show_or_start};
 use crate::undo::UndoScope;
 use crate::undo::adjustment::source_row;
-use crate::undo::change::{Changes, StayCause, UndoAction};
+use crate::undo::change::{Changes, Reason, StayCause, UndoAction};
 use crate::undo::declare::Declarations;
 use crate::undo::references::ChangedReferences;
 use async_trait::async_trait;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Matching, Mode, OperationKind, Ownership, ProjectId, Row, StackDesired,
-    StackKey, stricter,
+    StackKey, Subject, stricter,
 };
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{AssessRequest, GuardContext, PlannedCommand};
@@ -131,9 +131,26 @@ impl UndoScope for RollbackScope<'_> {
         show_or_start(&formae.pipeline, assessed, OperationKind::Update).await
     }
 
-    /// A user reads the refusal, and decides.
-    fn narrow(&self, _: &mut Changes, error: ControlError) -> Result<(), ControlError> {
-        Err(error)
+    /// Leaves the objects with data whose return a plugin rejects, such as a table with a new column. A user reads any other
+    /// refusal, and decides.
+    fn narrow(&self, changes: &mut Changes, error: ControlError) -> Result<(), ControlError> {
+        let catalog = &self.formae.services.catalog;
+        let mut has_left = false;
+        for diagnostic in &error.diagnostics {
+            if diagnostic.precise_code == Some(ErrorCode::ChangeRejected)
+                && let Some(Subject::Row(row)) = diagnostic.subject.as_deref()
+                && let Some(change) = changes.get_mut(row)
+                && change.intended == UndoAction::Return
+                && change.now.is_live()
+                && catalog.hints().loss_consent(&change.now.type_name).is_some()
+            {
+                // The message begins by naming the resource.
+                let message = diagnostic.message.as_str();
+                let text = message.split_once("`: ").map_or(message, |(_, reason)| reason);
+                has_left |= change.leave(Reason::new(StayCause::Other, text));
+            }
+        }
+        if has_left { Ok(()) } else { Err(error) }
     }
 }
 

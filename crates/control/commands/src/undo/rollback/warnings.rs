@@ -84,9 +84,17 @@ pub(super) fn of_staying(
             StayCause::Excluded => continue,
             _ if catalog.abilities_of(&change.now.type_name).data_source => continue,
             StayCause::Data if change.then.is_none() => {
-                warning(ErrorCode::UnmanagedContents, label, format!("`{label}` is kept: {text}"))
-                    .hint(format!("to delete it, apply a source without it, or pass `--force={}`", name()))
+                let kept = warning(ErrorCode::UnmanagedContents, label, format!("`{label}` is kept: {text}"));
+                if change.kept.is_needed {
+                    kept
+                } else {
+                    kept.hint(format!(
+                        "to delete it, apply a source without it, or pass `--force={}`",
+                        name()
+                    ))
+                }
             }
+            StayCause::Data if change.kept.is_needed => left,
             StayCause::Data => left.hint(format!("to give up that data, pass `--force={}`", name())),
             StayCause::Other if change.applied.is_taken_over => left.hint(forget_or_delete(&name())),
             StayCause::InUse | StayCause::Other => left,

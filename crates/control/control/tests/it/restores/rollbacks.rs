@@ -55,6 +55,7 @@ async fn a_rollback_keeps_a_new_object_with_data_and_is_complete() {
     let warnings = bench.roll_back_forcing(&good, &[]).await;
     assert_eq!(bench.objects(), "box=1 shelf=1 web=1");
     assert!(warnings[0].message.starts_with("`box` is kept") && !is_incomplete(&warnings), "{warnings:?}");
+    assert!(warnings[1].message.starts_with("`shelf` is kept") && warnings[1].hint.is_none(), "{warnings:?}");
 
     bench.succeed(things("web=1")).await;
     assert_eq!(bench.objects(), "web=1");
