@@ -1,6 +1,6 @@
 //! Arguments of `drift`.
 
-use super::pkl::assignment;
+use super::pkl::filled_assignment;
 use super::{AllFlags, Assignment, FormaApply, FormaOutput, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ pub(crate) struct Drift {
     #[arg(long, requires = "absorb")]
     pub(crate) include_shared: bool,
     /// Set a variable of the forma (repeatable)
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = filled_assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,

@@ -1,6 +1,6 @@
 //! Arguments of the commands on formae.
 
-use super::pkl::assignment;
+use super::pkl::filled_assignment;
 use super::{AllFlags, Assignment, PlanFormat, VarFiles, Watch};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
@@ -15,7 +15,7 @@ pub(crate) struct FormaFile {
     #[arg(value_name = "FILE", default_value = super::DEFAULT_FORMA)]
     pub(crate) file: PathBuf,
     /// Set a variable of the forma (repeatable)
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = filled_assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
@@ -31,7 +31,7 @@ pub(crate) struct MaybeForma {
     #[command(flatten)]
     pub(crate) all: AllFlags,
     /// Set a forma's variable or a template's parameter (repeatable)
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = filled_assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]

@@ -1,6 +1,6 @@
 //! Arguments of `graph`.
 
-use super::pkl::assignment;
+use super::pkl::filled_assignment;
 use super::{Assignment, TemplateArgs, VarFiles};
 use clap::builder::Resettable;
 use clap::{Args, ValueEnum};
@@ -14,7 +14,7 @@ pub(crate) struct Graph {
     #[arg(value_name = "FILE", conflicts_with_all = ["template", "template_file"])]
     pub(crate) file: Option<PathBuf>,
     /// Set a variable of the forma (repeatable)
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = filled_assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,

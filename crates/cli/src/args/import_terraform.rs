@@ -1,6 +1,6 @@
 //! Arguments of `import terraform`.
 
-use super::pkl::assignment;
+use super::pkl::filled_assignment;
 use super::provider::ProviderSources;
 use clap::builder::Resettable;
 use clap::{Args, Id};
@@ -30,7 +30,7 @@ pub(crate) struct ImportTerraform {
     #[arg(long, requires = "source", conflicts_with_all = ["config", "target", "exclude"])]
     pub(crate) as_is: bool,
     /// A variable that Terraform was given with `-var` (repeatable)
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, requires = "as_is")]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = filled_assignment, requires = "as_is")]
     pub(crate) property: Vec<Assignment>,
     /// Start without a state, although the root module has a backend
     #[arg(long, requires = "as_is", conflicts_with = "state")]

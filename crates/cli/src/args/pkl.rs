@@ -346,6 +346,15 @@ pub(super) fn assignment(text: &str) -> Result<Assignment, std::convert::Infalli
     })
 }
 
+/// Like [`assignment`], but rejects the mark that a suggested command has in place of a value.
+pub(super) fn filled_assignment(text: &str) -> Result<Assignment, &'static str> {
+    let value = text.split_once('=').map_or(text, |(_, value)| value);
+    if value.chars().eq([crate::ui::hint::OMITTED]) {
+        return Err("a suggested command leaves out values. Replace `…` with the one that you passed before");
+    }
+    assignment(text).map_err(|never| match never {})
+}
+
 /// Parses a duration of at least a second, or a number of seconds.
 pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     let seconds = text.parse().ok().map(Duration::from_secs);
@@ -353,4 +362,16 @@ pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     limit
         .filter(|limit| limit.as_secs() >= 1)
         .ok_or("expected a duration of at least `1s`, or a number of seconds")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::filled_assignment;
+
+    #[test]
+    fn the_omitted_value_of_a_suggested_command_is_rejected() {
+        for (text, is_valid) in [("size=…", false), ("…", false), ("title=Wait…", true), ("size=", true)] {
+            assert_eq!(filled_assignment(text).is_ok(), is_valid, "{text}");
+        }
+    }
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// Stands for a value that the user must fill in.
-const OMITTED: char = '…';
+pub(crate) const OMITTED: char = '…';
 
 /// The commands that never use a profile.
 const LOCAL: [&str; 11] =
