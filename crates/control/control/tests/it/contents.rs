@@ -83,6 +83,21 @@ async fn neither_an_apply_nor_a_partial_destroy_loses_a_declared_resource() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_destroy_deletes_nothing_if_unmanaged_objects_block_one_delete() {
+    fn blocking(request: &ContentsRequest) -> Result<Vec<Contents>, PluginError> {
+        let mut all = contents(request)?;
+        for found in &mut all {
+            found.blocks = true;
+        }
+        Ok(all)
+    }
+    let cloud = Cloud { contents: Some(blocking), ..Cloud::default() };
+    let world = World::with(cloud, stack("app", &["box", "item"])).await;
+    assert_eq!(only_error(&destroy(&world, "stack:app").await.unwrap_err()).0, "unmanaged-contents");
+    assert_eq!(world.provider.names(), ["box", "item"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_ttl_does_not_take_a_resource_of_another_stack() {
     let mut expiring = stack("platform", &["box"]);
     expiring["Stacks"][0]["Policies"] =

@@ -5,8 +5,8 @@ use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use crate::authorise::HIDDEN_RESOURCE;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Path, Plan, Sameness, StackId,
-    Step,
+    Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Path, Plan,
+    Sameness, StackId, Step,
 };
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
@@ -187,7 +187,10 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     let needs_it = |other: &Step| {
         matches!(other.action, Action::Create | Action::Replace) && other.after_steps.contains(&step.id)
     };
-    if contents.blocks && plan.steps.iter().any(needs_it) && step.when == Condition::Always {
+    // A teardown would stop halfway, unless an earlier step removes the objects. The plugin knows only its own target's.
+    let may_empty = |other: &Step| other.target.name != step.target.name && runs_after(plan, step, other);
+    let stops_teardown = || plan.kind == OperationKind::Delete && !plan.steps.iter().any(may_empty);
+    if contents.blocks && step.when == Condition::Always && (plan.steps.iter().any(needs_it) || stops_teardown()) {
         found.push(
             Diagnostic::step_error(step, ErrorCode::UnmanagedContents, message)
                 .hint("move or delete them first"),
