@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub(super) struct AppliedRows {
     /// Those that it applied with the same variables.
     pub(super) certain: BTreeSet<RowId>,
-    /// The others. Other variables may still declare them.
+    /// The others. Other variables may still declare them, or another file if this one was renamed.
     pub(super) doubtful: BTreeSet<RowId>,
 }
 
@@ -36,10 +36,14 @@ impl AppliedRows {
         for StackRecord { id, doc, .. } in stacks.iter().filter(|stack| named.contains(&stack.doc.label)) {
             let label = doc.label.as_str();
             let origin = run.origin.of_stack(forma, label);
-            if !origin.has_declared_resources(doc) {
+            let is_renamed = origin.is_successor(doc) && with_resources.contains(label);
+            if !is_renamed && !origin.has_declared_resources(doc) {
                 continue;
             }
-            let is_certain = if with_resources.contains(label) {
+            let is_certain = if is_renamed {
+                // The earlier file may have been split, so another one may declare the rest.
+                false
+            } else if with_resources.contains(label) {
                 origin.has_applied(doc)
                     && doc.source_inputs == inputs_digest(services, forma.inputs_of(label))
             } else {

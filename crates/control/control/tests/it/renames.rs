@@ -215,6 +215,16 @@ async fn a_destroy_is_incomplete_if_it_leaves_a_relabelled_stack_or_the_resource
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_destroy_is_incomplete_if_it_leaves_what_a_renamed_file_has_dropped() {
+    let world = three_applied().await;
+    let mut options = from_file("site.pkl");
+    options.source.has_moved = true;
+    let renamed = ApplyForma { options, ..with_variables(&world, in_stack("old", None, 2), &[]) };
+    assert!(destroy(&world, renamed).await.contains(&ErrorCode::DestroyIncomplete));
+    assert_eq!(world.provider.names(), ["a2"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_destroy_of_named_resources_deletes_no_dropped_one() {
     let world = three_applied().await;
     let mut document = in_stack("old", None, 2);

@@ -302,6 +302,11 @@ impl Origin {
         self.is_from(stack.resources_file.as_deref(), stack)
     }
 
+    /// Whether another file last declared a stack's resources, and the client has found that it no longer does.
+    pub(crate) fn is_successor(&self, stack: &StackDoc) -> bool {
+        self.has_moved && stack.resources_file.is_some() && stack.resources_file != self.file
+    }
+
     /// Whether this origin has the recorded `file`, and the stack's project and environment.
     fn is_from(&self, file: Option<&str>, stack: &StackDoc) -> bool {
         self.file.is_some()
