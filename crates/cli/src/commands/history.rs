@@ -66,7 +66,14 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     if list.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    let commands = decode_for_display(&found)?;
+    let mut commands = decode_for_display(&found)?;
+    if let Some(stack) = arguments.stack().filter(|_| list.output_layout == Layout::Summary) {
+        for (at, command) in commands.commands.iter_mut().enumerate() {
+            if let Some(state) = state_in(&found["Commands"][at], stack) {
+                state.clone_into(&mut command.state);
+            }
+        }
+    }
     let about = provenances(&found)?;
     if commands.commands.is_empty()
         && let Some(name) = arguments.stack()
@@ -78,6 +85,11 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         Layout::Summary => json::print_text(&ui::list(&commands, &about)),
     })?;
     Ok(Exit::Done)
+}
+
+/// The state of a listed command's part in one stack.
+fn state_in<'a>(command: &'a Value, stack: &str) -> Option<&'a str> {
+    command["StackStates"][stack].as_str()
 }
 
 /// The provenance of each command of a list.
@@ -141,4 +153,15 @@ pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, 
     }
     print_decoded(&scope.output, &found?, |blame| json::print_text(&ui::blame(&blame)))?;
     Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::state_in;
+
+    #[test]
+    fn a_stack_has_its_own_state_in_a_command_that_failed_elsewhere() {
+        let command = serde_json::json!({ "State": "Failed", "StackStates": { "a": "Success", "b": "Failed" } });
+        assert_eq!(["a", "b", "c"].map(|stack| state_in(&command, stack)), [Some("Success"), Some("Failed"), None]);
+    }
 }
