@@ -370,7 +370,8 @@ mod tests {
 
     #[test]
     fn the_omitted_value_of_a_suggested_command_is_rejected() {
-        for (text, is_valid) in [("size=…", false), ("…", false), ("title=Wait…", true), ("size=", true)] {
+        for (text, is_valid) in [("size=…", false), ("…", false), ("title=Wait…", true), ("size=", true)]
+        {
             assert_eq!(filled_assignment(text).is_ok(), is_valid, "{text}");
         }
     }

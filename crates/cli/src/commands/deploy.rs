@@ -432,6 +432,12 @@ async fn follow_with(
             Some(StreamItem::Waiting(waiting)) => progress.waiting(&waiting),
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
+                if progress.needs_outcomes(&end)
+                    && let Ok(found) = Box::pin(super::command::fetch(session, operation)).await
+                    && let Ok(command) = super::command::single_command(&found)
+                {
+                    progress.set_outcomes(&command.resource_updates.unwrap_or_default());
+                }
                 progress.end(&Ending::Over { end: &end, next });
                 if end.status == OperationStatus::Succeeded && end.error.is_none() {
                     followed = Followed::Succeeded;

@@ -161,7 +161,11 @@ mod tests {
 
     #[test]
     fn a_stack_has_its_own_state_in_a_command_that_failed_elsewhere() {
-        let command = serde_json::json!({ "State": "Failed", "StackStates": { "a": "Success", "b": "Failed" } });
-        assert_eq!(["a", "b", "c"].map(|stack| state_in(&command, stack)), [Some("Success"), Some("Failed"), None]);
+        let command =
+            serde_json::json!({ "State": "Failed", "StackStates": { "a": "Success", "b": "Failed" } });
+        assert_eq!(
+            ["a", "b", "c"].map(|stack| state_in(&command, stack)),
+            [Some("Success"), Some("Failed"), None]
+        );
     }
 }

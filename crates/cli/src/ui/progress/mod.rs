@@ -11,7 +11,7 @@ use crate::args;
 use crate::ui::style::Styles;
 use crate::ui::{object_id, text};
 use bar::Bar;
-use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
+use formwork_api::{CommandUpdate, OperationEnd, OperationEvent, PlannedStep, WaitingFor};
 use formwork_core_model::{EventAction, EventStatus, OperationStatus, ProjectId};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
@@ -72,7 +72,23 @@ struct Counts {
     failed: usize,
     undone: usize,
     skipped: usize,
+    not_started: usize,
     unchanged: usize,
+}
+
+impl Counts {
+    /// Counts the states in an operation's record of outcomes.
+    fn from_states(states: &[&str]) -> Self {
+        let count = |wanted: &[&str]| states.iter().filter(|state| wanted.contains(*state)).count();
+        Self {
+            done: count(&["Success"]),
+            failed: count(&["Failed", "Left"]),
+            undone: count(&["Undone"]),
+            skipped: count(&["Rejected", "Canceled"]),
+            not_started: count(&["NotStarted"]),
+            unchanged: 0,
+        }
+    }
 }
 
 /// A step that has started and not ended.
@@ -353,6 +369,20 @@ impl Progress {
         }
     }
 
+    /// Whether [`Self::set_outcomes`] should be called. Events do not show what stays of a failed operation, or never began.
+    pub(crate) fn needs_outcomes(&self, end: &OperationEnd) -> bool {
+        !matches!(self.mode, Mode::Json | Mode::None) && end.status != OperationStatus::Succeeded
+    }
+
+    /// Takes the summary's counts from the recorded outcomes of the resources, if there are any.
+    pub(crate) fn set_outcomes(&mut self, updates: &[CommandUpdate]) {
+        let resources = updates.iter().filter(|update| update.address.is_none());
+        let states: Vec<&str> = resources.map(|update| update.state.as_str()).collect();
+        if !states.is_empty() {
+            self.counts = Counts::from_states(&states);
+        }
+    }
+
     /// Prints the summary: the counts of outcomes, and the next step.
     pub(crate) fn end(&mut self, ending: &Ending<'_>) {
         self.screen.draw(&[]);
@@ -482,6 +512,7 @@ impl std::fmt::Display for Counts {
             (self.failed, "failed"),
             (self.undone, "rolled back"),
             (self.skipped, "skipped"),
+            (self.not_started, "not started"),
             (self.unchanged, "unchanged"),
         ];
         let counts: Vec<_> = counts
@@ -620,8 +651,8 @@ mod tests {
 
     #[test]
     fn what_was_rolled_back_is_not_counted_as_done() {
-        let counts = Counts { done: 2, failed: 1, undone: 2, ..Counts::default() };
-        assert_eq!(counts.to_string(), "2 done · 1 failed · 2 rolled back");
+        let counts = Counts::from_states(&["Undone", "Success", "Undone", "Failed", "NotStarted"]);
+        assert_eq!(counts.to_string(), "1 done · 1 failed · 2 rolled back · 1 not started");
         assert_eq!(Counts::default().to_string(), "nothing to do");
     }
 }

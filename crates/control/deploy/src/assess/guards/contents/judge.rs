@@ -190,7 +190,10 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     // A teardown would stop halfway, unless an earlier step removes the objects. The plugin knows only its own target's.
     let may_empty = |other: &Step| other.target.name != step.target.name && runs_after(plan, step, other);
     let stops_teardown = || plan.kind == OperationKind::Delete && !plan.steps.iter().any(may_empty);
-    if contents.blocks && step.when == Condition::Always && (plan.steps.iter().any(needs_it) || stops_teardown()) {
+    if contents.blocks
+        && step.when == Condition::Always
+        && (plan.steps.iter().any(needs_it) || stops_teardown())
+    {
         found.push(
             Diagnostic::step_error(step, ErrorCode::UnmanagedContents, message)
                 .hint("move or delete them first"),
