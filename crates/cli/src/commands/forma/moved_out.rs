@@ -4,6 +4,7 @@
 use super::lookups;
 use crate::args::FormaDestroy;
 use crate::commands::answer::send_request;
+use crate::commands::known_project::stacks_of;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
@@ -15,8 +16,9 @@ use formwork_client::project::id::Source;
 use formwork_forma::{Forma, Resource};
 use std::sync::Arc;
 
-/// Those resources, as `STACK/LABEL`. The other formae are evaluated only if this one has dropped any. Whatever cannot be
-/// read is an error, since the destroy deletes each dropped resource that is not returned.
+/// Those resources, as `STACK/LABEL`, and `STACK/*` for each stack where a move cannot be ruled out. The other formae are
+/// evaluated only if this one has dropped any. Whatever cannot be read is an error, since the destroy deletes each dropped
+/// resource that is not returned.
 pub(super) async fn find(
     session: &Session,
     arguments: &FormaDestroy,
@@ -32,8 +34,11 @@ pub(super) async fn find(
     let query = Vec::from_iter(arguments.project_id.as_deref().map(|id| ("project_id", id)));
     let state = send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?;
     let entries: Vec<StateEntry> = decode(&state)?;
-    let is_same =
-        |own: &Resource, entry: &StateEntry| *own.stack == *entry.stack && own.label.as_str() == entry.label;
+    let is_same = |own: &Resource, entry: &StateEntry| {
+        *own.stack == *entry.stack
+            && own.label.as_str() == entry.label
+            && own.type_name.as_str() == entry.type_name
+    };
     // Only the stacks that this forma has last applied can lose a dropped resource.
     let file = given.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
     let applied = send_request(session, HttpMethod::Get, "/outputs", &query, None, &Arc::default()).await?;
@@ -41,10 +46,13 @@ pub(super) async fn find(
     stacks
         .retain(|own| forma.part_of(&own.stack).map_or(own.source_file == file, |part| !part.is_unevaluated));
     let is_own = |stack: &str| stacks.iter().any(|own| own.stack == stack);
+    // The other stacks are not checked below. The lists omit one that the caller may destroy but not list.
+    let mut kept: Vec<String> =
+        stacks_of(forma).into_iter().filter(|stack| !is_own(stack)).map(|stack| format!("{stack}/*")).collect();
     let mut dropped: Vec<_> = entries.iter().filter(|entry| is_own(&entry.stack)).collect();
     dropped.retain(|entry| !forma.resources.iter().any(|own| is_same(own, entry)));
     if dropped.is_empty() {
-        return Ok(Vec::new());
+        return Ok(kept);
     }
     let lookups = lookups::of_applied(session, arguments.project_id.as_ref(), arguments.take_over);
     let input = AllInput { from: None, ..super::all::input(given) };
@@ -66,13 +74,15 @@ pub(super) async fn find(
         .retain(|other| !is_own(&other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
     let labels: Vec<_> =
         whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
-    let mut moved = Vec::new();
     for entry in dropped {
         // An alias may name the stack too.
         let address = format!("{}/{}", entry.stack, entry.label);
         if labels.iter().any(|label| label.as_str() == entry.label || label.as_str() == address) {
-            moved.push(address);
+            kept.push(address);
+        } else if whole.resources.iter().any(|other| other.type_name.as_str() == entry.type_name) {
+            // Only a plan can tell whether that is the same object under a new label.
+            kept.push(format!("{}/*", entry.stack));
         }
     }
-    Ok(moved)
+    Ok(kept)
 }

@@ -37,6 +37,8 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     let aliased = with_extra("b").replace(r#"label = "extra""#, r#"label = "moved"; alias = "a/extra""#);
     home.write("site/b.pkl", aliased);
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
+    home.write("site/b.pkl", with_extra("b").replace(r#"label = "extra""#, r#"label = "moved""#));
+    says(&home, "destroy a.pkl --yes", 1, "does not declare: `extra`");
     home.write("site/b.pkl", with_extra("b"));
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     assert!(out.join("extra").exists() && !out.join("a").exists());

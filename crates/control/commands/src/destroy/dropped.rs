@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub(super) struct AppliedRows {
     /// Those that it applied with the same variables.
     pub(super) certain: BTreeSet<RowId>,
-    /// The others. Other variables may still declare them, or another file if this one was renamed.
+    /// The others. Other variables may still declare them, or another file.
     pub(super) doubtful: BTreeSet<RowId>,
 }
 
@@ -62,7 +62,9 @@ impl AppliedRows {
                     && !forma.selection.exclude.contains(&format!("{label}/{}", row.label))
             };
             let rows = all.iter().filter(|(other, _)| other == label).flat_map(|(_, rows)| rows);
-            let list = if is_certain { &mut found.certain } else { &mut found.doubtful };
+            // It excludes a whole stack if it cannot rule that out.
+            let may_have_moved = forma.selection.exclude.contains(&format!("{label}/*"));
+            let list = if is_certain && !may_have_moved { &mut found.certain } else { &mut found.doubtful };
             list.extend(rows.filter(is_own).map(|row| row.id.clone()));
         }
         Ok(found)

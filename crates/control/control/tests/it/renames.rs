@@ -225,6 +225,15 @@ async fn a_destroy_is_incomplete_if_it_leaves_what_a_renamed_file_has_dropped() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_destroy_is_incomplete_if_what_its_file_has_dropped_may_have_moved() {
+    let world = three_applied().await;
+    let mut document = in_stack("old", None, 2);
+    document["Selection"] = json!({ "Exclude": ["old/*"] });
+    assert_eq!(destroy(&world, with_variables(&world, document, &[])).await, [ErrorCode::DestroyIncomplete]);
+    assert_eq!(world.provider.names(), ["a2"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_destroy_of_named_resources_deletes_no_dropped_one() {
     let world = three_applied().await;
     let mut document = in_stack("old", None, 2);
