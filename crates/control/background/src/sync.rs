@@ -10,7 +10,7 @@ use formwork_access::actors::system_principal;
 use formwork_access::projects::{check_project_exists, project_ids};
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_access::{Authoriser, authorise};
-use formwork_commands::records::misspelt_stacks::check_named_stacks;
+use formwork_commands::records::misspelt_stacks::{QueryUse, check_named_stacks};
 use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;
@@ -141,7 +141,7 @@ impl Syncer {
             if stacks.is_empty() {
                 check_project_exists(&self.services, &project).await?;
             }
-            check_named_stacks(&self.services, &project, &query, false).await?;
+            check_named_stacks(&self.services, &project, &query, QueryUse::Read(principal)).await?;
             self.sync_stacks(principal, &project, &stacks, |stack, row| {
                 query.passes(&SearchableRow { stack, row })
             })

@@ -14,7 +14,7 @@ use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
 use crate::planning::targets::check_destroyed_targets;
 use crate::records::effects::{PolicyEdits, confine_policy_run, cover_expiry, cover_policies};
-use crate::records::misspelt_stacks::check_named_stacks;
+use crate::records::misspelt_stacks::{QueryUse, check_named_stacks};
 use crate::records::reaped::reaped_targets;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
 use crate::records::stacks::policies::policy_deletions;
@@ -431,7 +431,7 @@ impl Formae {
         let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
         caller.authorise(target_deletions(&all, going)).await?;
         if let DestroySelector::Found(text) = &request.what {
-            check_named_stacks(&self.services, project, &Query::parse(text, &DESTROYABLE)?, true).await?;
+            check_named_stacks(&self.services, project, &Query::parse(text, &DESTROYABLE)?, QueryUse::Destroy).await?;
         }
         let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {

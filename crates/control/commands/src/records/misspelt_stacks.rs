@@ -2,7 +2,9 @@
 //! only the stacks that a forma names.
 
 use super::stacks::{known_stack, visible_stacks};
-use formwork_access::operations::is_of_formae;
+use formwork_access::authorise;
+use formwork_access::operations::{is_of_formae, may_know};
+use formwork_access::stacks::{LIST, PLAN, stack_request};
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, OperationKind, OperationRecord, OperationStatus, ProjectId, Suggest,
 };
@@ -13,8 +15,16 @@ use formwork_services::services::Services;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 
-/// Checks that each stack which a query names without a pattern exists, or once did. So a destroy can be repeated. A query
-/// `destroys` nothing of a formation, which therefore counts only once it is deleted.
+/// What a query selects stacks for.
+#[derive(Clone, Copy)]
+pub enum QueryUse<'a> {
+    /// A query destroys nothing of a formation, which therefore counts only once it is deleted.
+    Destroy,
+    /// A stack or formation that this caller may not see counts as missing.
+    Read(&'a Principal),
+}
+
+/// Checks that each stack which a query names without a pattern exists, or once did. So a destroy can be repeated.
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND`.
@@ -22,19 +32,25 @@ pub async fn check_named_stacks(
     services: &Services,
     project: &ProjectId,
     query: &Query,
-    destroys: bool,
+    used: QueryUse<'_>,
 ) -> Result<(), ControlError> {
-    let counts = |last: &OperationRecord| {
-        !destroys
-            || is_of_formae(last)
-            || last.kind == OperationKind::Delete && last.status == OperationStatus::Succeeded
-    };
     for label in query.literals("stack") {
+        let is_seen = match used {
+            QueryUse::Destroy => true,
+            QueryUse::Read(principal) => {
+                [LIST, PLAN].iter().any(|action| authorise::may(principal, &stack_request(action, project, label)))
+            }
+        };
         // A name with `$` is Formwork's own, such as that of the unmanaged objects.
-        if label.starts_with('$') || known_stack(services, project, label).await?.record.is_some() {
+        if label.starts_with('$') || is_seen && known_stack(services, project, label).await?.record.is_some() {
             continue;
         }
         let history = services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?;
+        let counts = |last: &OperationRecord| match used {
+            _ if is_of_formae(last) => is_seen,
+            QueryUse::Destroy => last.kind == OperationKind::Delete && last.status == OperationStatus::Succeeded,
+            QueryUse::Read(principal) => may_know(principal, last),
+        };
         if !history.iter().any(|entry| entry.operation.as_ref().is_ok_and(counts)) {
             return Err(ControlError::not_found("Stack", label));
         }

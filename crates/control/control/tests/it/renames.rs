@@ -305,3 +305,16 @@ async fn a_query_fails_for_a_stack_that_never_existed_but_not_for_a_destroyed_on
         assert_eq!(world.provider.names().len(), left, "{query}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_sync_takes_a_stack_that_the_caller_may_not_see_for_a_missing_one() {
+    let world = three_applied().await;
+    let all = json!({ "effect": "Allow", "action": ["stacks:*"], "resource": ["srn:*:stack:*"] });
+    let deny = json!({ "effect": "Deny", "action": ["stacks:*"], "resource": ["srn:*:stack:old"] });
+    let caller = world.caller("dev", &[all, deny]);
+    for label in ["old", "odl"] {
+        let sync = Synchronize { query: Some(format!("stack:{label}")), ..Synchronize::default() };
+        let synced = world.control.sync.synchronize(&caller, &sync).await;
+        assert_eq!(synced.map(drop).map_err(|error| error.code), Err(ErrorCode::ResourceNotFound), "{label}");
+    }
+}
