@@ -461,6 +461,16 @@ impl ErrorCode {
         self.entry().broader
     }
 
+    /// If a plan with this warning leaves a part of its request undone, returns the last line of its command, which fails.
+    pub fn shortfall(self) -> Option<&'static str> {
+        match self {
+            Self::CannotRollBack => Some("rollback: incomplete; the warnings name what is not rolled back"),
+            Self::DestroyIncomplete => Some("destroy: incomplete; the warnings name what is not deleted"),
+            Self::ValueDropped => Some("apply: incomplete; the warnings name the values that are not set"),
+            _ => None,
+        }
+    }
+
     /// Returns the values of the members `code` and `precise_code` in machine-readable output.
     pub fn sent_members(self) -> (Self, Option<Self>) {
         match self.broader() {

@@ -5,9 +5,6 @@ use crate::ui::say;
 use formwork_api::view::FormaResult;
 use formwork_core_model::ErrorCode;
 
-/// The last line of a destroy that leaves something of its file.
-pub(super) const DESTROY: &str = "destroy: incomplete; the warnings name what is not deleted";
-
 /// Turns a success into a failure if there is a [reason](why_incomplete), and prints that.
 pub(super) fn fail_if_incomplete(exit: Exit, reason: Option<&str>) -> Exit {
     let (Exit::Done, Some(reason)) = (exit, reason) else { return exit };
@@ -17,10 +14,5 @@ pub(super) fn fail_if_incomplete(exit: Exit, reason: Option<&str>) -> Exit {
 
 /// The last line of a command whose plan warns that it leaves a part of the request undone.
 pub(super) fn why_incomplete(planned: &FormaResult) -> Option<&'static str> {
-    planned.plan.warnings.iter().find_map(|warning| match ErrorCode::parse(warning.precise_code()?)? {
-        ErrorCode::CannotRollBack => Some("rollback: incomplete; the warnings name what is not rolled back"),
-        ErrorCode::DestroyIncomplete => Some(DESTROY),
-        ErrorCode::ValueDropped => Some("apply: incomplete; the warnings name the values that are not set"),
-        _ => None,
-    })
+    planned.plan.warnings.iter().find_map(|warning| ErrorCode::parse(warning.precise_code()?)?.shortfall())
 }

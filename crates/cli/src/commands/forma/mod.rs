@@ -54,7 +54,7 @@ pub(crate) use validate::validate;
 
 use super::answer::{query_source, request_error, send_request};
 use super::apply_report::ApplyReport;
-use super::incomplete::{self, fail_if_incomplete};
+use super::incomplete::fail_if_incomplete;
 use super::known_project;
 use super::language::{self, Language};
 use crate::args::{
@@ -76,6 +76,7 @@ use formwork_client::forma::{self, Evaluated, FormaInput, request};
 use formwork_client::lookups::Lookups;
 use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
+use formwork_core_model::ErrorCode;
 use formwork_forma::wire::{self, Places};
 use options::{RequestOptions, RequestSource};
 use refresh::RefreshOption;
@@ -412,7 +413,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     match (work.run(session, request, Arc::default()).await, kept) {
         // With `--plan-format`, an outdated plan is still shown, as it was saved.
         (Err(CommandError::Refused { error, map }), Some(request))
-            if error.body.code == formwork_core_model::ErrorCode::PlanOutdated.as_str() =>
+            if error.body.code == ErrorCode::PlanOutdated.as_str() =>
         {
             let Ok(shown) =
                 session.client().submit_command_with_query(&request, &[("as_saved", "true")]).await
@@ -536,7 +537,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     Ok(if exit == Exit::Changes {
         Exit::Done
     } else {
-        fail_if_incomplete(exit, is_incomplete.then_some(incomplete::DESTROY))
+        fail_if_incomplete(exit, ErrorCode::DestroyIncomplete.shortfall().filter(|_| is_incomplete))
     })
 }
 

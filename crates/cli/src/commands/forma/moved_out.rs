@@ -47,8 +47,11 @@ pub(super) async fn find(
         .retain(|own| forma.part_of(&own.stack).map_or(own.source_file == file, |part| !part.is_unevaluated));
     let is_own = |stack: &str| stacks.iter().any(|own| own.stack == stack);
     // The other stacks are not checked below. The lists omit one that the caller may destroy but not list.
-    let mut kept: Vec<String> =
-        stacks_of(forma).into_iter().filter(|stack| !is_own(stack)).map(|stack| format!("{stack}/*")).collect();
+    let mut kept: Vec<String> = stacks_of(forma)
+        .into_iter()
+        .filter(|stack| !is_own(stack))
+        .map(|stack| format!("{stack}/*"))
+        .collect();
     let mut dropped: Vec<_> = entries.iter().filter(|entry| is_own(&entry.stack)).collect();
     dropped.retain(|entry| !forma.resources.iter().any(|own| is_same(own, entry)));
     if dropped.is_empty() {

@@ -431,7 +431,13 @@ impl Formae {
         let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
         caller.authorise(target_deletions(&all, going)).await?;
         if let DestroySelector::Found(text) = &request.what {
-            check_named_stacks(&self.services, project, &Query::parse(text, &DESTROYABLE)?, QueryUse::Destroy).await?;
+            check_named_stacks(
+                &self.services,
+                project,
+                &Query::parse(text, &DESTROYABLE)?,
+                QueryUse::Destroy,
+            )
+            .await?;
         }
         let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {

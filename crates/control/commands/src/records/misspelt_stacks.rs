@@ -37,18 +37,21 @@ pub async fn check_named_stacks(
     for label in query.literals("stack") {
         let is_seen = match used {
             QueryUse::Destroy => true,
-            QueryUse::Read(principal) => {
-                [LIST, PLAN].iter().any(|action| authorise::may(principal, &stack_request(action, project, label)))
-            }
+            QueryUse::Read(principal) => [LIST, PLAN]
+                .iter()
+                .any(|action| authorise::may(principal, &stack_request(action, project, label))),
         };
         // A name with `$` is Formwork's own, such as that of the unmanaged objects.
-        if label.starts_with('$') || is_seen && known_stack(services, project, label).await?.record.is_some() {
+        if label.starts_with('$') || is_seen && known_stack(services, project, label).await?.record.is_some()
+        {
             continue;
         }
         let history = services.reader.history(&HistoryKey::of_stack(project, label), None, 1).await?;
         let counts = |last: &OperationRecord| match used {
             _ if is_of_formae(last) => is_seen,
-            QueryUse::Destroy => last.kind == OperationKind::Delete && last.status == OperationStatus::Succeeded,
+            QueryUse::Destroy => {
+                last.kind == OperationKind::Delete && last.status == OperationStatus::Succeeded
+            }
             QueryUse::Read(principal) => may_know(principal, last),
         };
         if !history.iter().any(|entry| entry.operation.as_ref().is_ok_and(counts)) {

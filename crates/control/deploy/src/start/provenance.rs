@@ -63,9 +63,7 @@ pub(super) fn provenance(
 
 /// The warnings that a plan leaves a part of its request undone.
 pub(super) fn shortfalls(prepared: &PreparedPlan) -> impl Iterator<Item = &Diagnostic> {
-    use ErrorCode::{CannotRollBack, DestroyIncomplete, ValueDropped};
-    let warnings = prepared.warnings.iter();
-    warnings.filter(|own| matches!(own.precise_code, Some(CannotRollBack | DestroyIncomplete | ValueDropped)))
+    prepared.warnings.iter().filter(|own| own.precise_code.and_then(ErrorCode::shortfall).is_some())
 }
 
 /// The resource that a warning is about, as one that the plan leaves.
