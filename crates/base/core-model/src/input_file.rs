@@ -18,7 +18,8 @@ pub struct InputFile {
     pub name: String,
     /// That name below the target's working directory. A relative one is the same in every clone.
     pub path: PathBuf,
-    /// The keyed digest of its name and content.
+    /// The keyed digest of its name and content. It is empty for an upload that was missing, which must exist when the plan
+    /// starts.
     pub digest: String,
     /// Whether the plan's [attachments](crate::PlanAttachments::files) have its bytes. Any other must be unchanged when the
     /// plan starts.

@@ -2,7 +2,7 @@
 
 use super::{LocalFiles, NamedFile, checksums_beside, output_of};
 use formwork_core_model::group::RESOURCES;
-use formwork_core_model::{Action, FileContent, InputFile, Plan, Planned, Row, RowId, Step};
+use formwork_core_model::{Action, FileContent, InputFile, Patch, Plan, Planned, Row, RowId, Step};
 use formwork_deploy::shared::file_checksums::Checksums;
 use formwork_engine_core::namespace_of;
 use formwork_planner::PlanOutput;
@@ -66,7 +66,20 @@ impl LocalFiles<'_> {
                 };
                 Some((digest, is_input))
             };
-            let Some((digest, is_input)) = BlockingPool::default().run(read).await else { continue };
+            let Some((digest, is_input)) = BlockingPool::default().run(read).await else {
+                let step = &plan.steps[step];
+                if is_uploaded && !is_undo && self.is_lacking(plan, step, &file) {
+                    let (label, path) = (step.label.clone(), self.path(&step.target.name, &file.name));
+                    plan.files.push(InputFile {
+                        label,
+                        name: file.name,
+                        path,
+                        digest: String::new(),
+                        is_carried: false,
+                    });
+                }
+                continue;
+            };
             let step = &mut plan.steps[step];
             step.metadata.files.insert(file.property.pointer(), digest.clone());
             if is_input {
@@ -139,6 +152,25 @@ impl LocalFiles<'_> {
         }
         self.checksums.is_comparable(&file.location)
             && (!self.may_be_built(plan, step, file) || has_checksum())
+    }
+
+    /// Whether a step is sure to read an upload that is missing, and that the apply will not build. With no file to send, any
+    /// step of another provider that it refers to is taken for the builder.
+    fn is_lacking(&self, plan: &Plan, step: &Step, file: &NamedFile) -> bool {
+        let is_named = step.after.as_ref().and_then(|after| after.at(&file.property)?.into_plain()).is_some();
+        let has_hint = self.catalog.hints().content_attribute(step.type_name.as_str()).is_some();
+        let is_read = step.action != Action::Update || has_hint && matches!(&step.patch, Patch::Final(_));
+        let is_builder = |other: &Step| {
+            step.references.contains(&other.row)
+                && !other.is_target()
+                && namespace_of(&other.type_name) != namespace_of(&step.type_name)
+                && (other.action.has_effect() || self.catalog.abilities_of(&other.type_name).data_source)
+        };
+        is_named
+            && is_read
+            && !file.location.exists()
+            && !self.may_be_built(plan, step, file)
+            && !plan.steps.iter().any(is_builder)
     }
 
     /// Whether the step's own module writes a file, or a step that it waits for may. That is a module, a step that mentions the

@@ -194,6 +194,20 @@ async fn a_plan_has_only_the_digest_of_an_upload_above_the_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_missing_upload_is_refused_before_any_change_until_it_is_built() {
+    let service = Service::new().await;
+    let forma = with(things("api=1 other=1"), "/Resources/0/Properties/source", json!(service.archive()));
+    let text = service.save(forma).await;
+    let error = service.apply_file(&text).await.unwrap_err();
+    assert!(error.message.contains("which `api` uploads, is missing"), "{error}");
+    assert_eq!(service.bench.objects(), "");
+
+    service.build("late");
+    service.apply_file(&text).await.unwrap();
+    assert_eq!(service.running_code(), "late");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_file_that_an_earlier_step_may_write_is_no_input() {
     let service = Service::new().await;
     let mut forma = with(things("api=1 build=1"), "/Resources/0/Properties/source", json!(service.archive()));

@@ -66,6 +66,9 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     check_hash(context).await?;
+    if context.intent == Intent::Run {
+        check_missing_uploads(context.plan).await?;
+    }
     let mut observed = Observations::new();
     if let Some(after) = context.options.assumed.after_operation {
         check_history(context, assessment, after).await?;
@@ -154,12 +157,26 @@ fn check_rows(plan: &Plan, rows: &[Row], assumed: &Assumptions) -> Result<(), Co
     Ok(())
 }
 
+/// Fails if an upload that was missing when the plan was made still is. A replacement would delete its object, and then fail.
+async fn check_missing_uploads(plan: &Plan) -> Result<(), ControlError> {
+    for InputFile { label, name, path, .. } in plan.files.iter().filter(|file| file.digest.is_empty()) {
+        let exists = BlockingPool::default().run(|| path.exists()).await;
+        if !exists {
+            return Err(ControlError::validation(format!(
+                "`{name}`, which `{label}` uploads, is missing. Build it, or name the step that builds it in `dependsOn`. A \
+                 server reads it from its own disk, so there give an absolute path, or set the target's `workingDirectory`."
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Fails if a file or a folder that a saved plan sends, and does not carry, is not as it was.
 async fn check_files(context: &GuardContext<'_>) -> Result<(), ControlError> {
     let services = &context.assessor.services;
     let checksums = Checksums::from_services(services);
     for InputFile { label, name, path, digest, .. } in
-        context.plan.files.iter().filter(|file| !file.is_carried)
+        context.plan.files.iter().filter(|file| !file.is_carried && !file.digest.is_empty())
     {
         let location = std::path::absolute(path).unwrap_or_else(|_| path.clone());
         let present = BlockingPool::default().run(|| checksums.digest(&services.key, name, &location)).await;
