@@ -332,8 +332,18 @@ impl Restorer {
                 "the state comes from a backup, so the objects may have changed since".to_owned(),
             ));
         }
-        if journal::is_past_return(plan, &self.services.reader.journal(apply).await?) {
-            let reason = "every step but the final deletes has succeeded; the next apply repeats those";
+        let entries = self.services.reader.journal(apply).await?;
+        if journal::is_past_return(plan, &entries) {
+            let succeeded = succeeded_steps(&entries);
+            let reason = if plan
+                .steps
+                .iter()
+                .all(|step| step.action == Action::NoOp || succeeded.contains(&step.id))
+            {
+                "every step had succeeded when the apply stopped, so all of its changes are live; to undo them, use `formwork rollback`"
+            } else {
+                "every step but the final deletes has succeeded; the next apply repeats those"
+            };
             return Ok(Some(reason.to_owned()));
         }
         self.later_operation(apply, plan, stacks).await

@@ -400,6 +400,19 @@ async fn a_cancel_restores_unless_it_is_forced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cancel_during_the_last_step_says_that_all_changes_are_live() {
+    let bench = Bench::with(things("web=1")).await;
+    let World { control, admin, provider, .. } = &bench.world;
+    provider.next(Operation::Update, "web", How::Slow(Duration::from_secs(5)));
+    let apply = bench.start(things("web=2")).await;
+    provider.saw(Operation::Update, "web").await;
+    control.operations.cancel(admin, &apply, false).await.unwrap();
+    let reason = bench.outcomes(&apply).await;
+    assert!(reason.contains("all of its changes are live"), "{reason}");
+    assert_eq!(bench.objects(), "web=2");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restore_that_a_crash_has_left_keeps_others_out_and_overwrites_no_drift() {
     let mut bench = Bench::with(things("web=1 slow=1")).await;
     let apply = bench.die_before_restore(with_bad(things("web=2 slow=2 claim=1"))).await;
