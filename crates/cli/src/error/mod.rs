@@ -222,7 +222,9 @@ impl CommandError {
                 SessionError::UnconfirmedRollback { .. } | SessionError::UnconfirmedRestore { .. },
             ) => Exit::Usage,
             Self::Session(SessionError::Project(error)) if error.is_usage() => Exit::Usage,
-            Self::Session(SessionError::ForeignOperation { .. }) => Exit::Conflict,
+            Self::Session(SessionError::ForeignOperation { .. } | SessionError::HeldElsewhere { .. }) => {
+                Exit::Conflict
+            }
             Self::AllFormae(error) if error.is_usage() => Exit::Usage,
             Self::ListedForma { error, .. } => error.exit(),
             Self::Interrupted => Exit::Interrupted,

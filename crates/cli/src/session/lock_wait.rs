@@ -46,6 +46,15 @@ impl LockWait {
             .checked_sub(self.since.get_or_init(Instant::now).elapsed())
             .filter(|left| !left.is_zero())
     }
+
+    /// The pause before the next look at a lock; `None` if the timeout is over. Prints each reason once.
+    pub(super) fn next_pause(&self, reason: &str) -> Option<Duration> {
+        let left = self.left()?;
+        if self.shown.replace(reason.to_owned()) != reason {
+            say(format_args!("waiting up to {} s for a lock: {reason}", left.as_millis().div_ceil(1000)));
+        }
+        Some(left.min(RECOVERY_INTERVAL))
+    }
 }
 
 /// Runs `attempt` until it is not refused for a lock, or the timeout is over. Until then it is also repeated after the

@@ -188,9 +188,16 @@ impl Session {
     }
 
     /// The interrupted operation that applies the review with this id, or the saved plan with this hash. Following it as
-    /// this command's own resumes it.
+    /// this command's own resumes it. While another machine holds it, this waits as for a lock.
     pub(crate) async fn repeatable(&self, name: &str) -> Result<Option<OperationId>, SessionError> {
-        self.inner.repeatable(name).await
+        loop {
+            let reason = match self.inner.repeatable(name).await {
+                Err(reason @ SessionError::HeldElsewhere { .. }) => reason,
+                other => return other,
+            };
+            let Some(pause) = self.lock_wait.next_pause(&reason.to_string()) else { return Err(reason) };
+            tokio::time::sleep(pause).await;
+        }
     }
 
     /// Ends those of the canceled operations whose process has died, if no other process would. Returns their ids.

@@ -61,6 +61,24 @@ impl Instance {
         })
     }
 
+    /// The unfinished operations that other machines hold. Each is interrupted if its lease expires.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn held_elsewhere(&self) -> BoxFuture<'_, Result<Vec<InterruptedOperation>, ControlError>> {
+        Box::pin(async move {
+            let mut held = Vec::new();
+            for open in self.services.reader.open_operations().await? {
+                let is_held =
+                    open.holder.as_ref().is_some_and(|holder| self.services.runs.is_held_elsewhere(holder));
+                if is_held && let Ok(record) = open.record {
+                    held.push(InterruptedOperation::load(&*self.services.reader, record).await?);
+                }
+            }
+            Ok(held)
+        })
+    }
+
     /// The unfinished operations that no process runs, oldest first, and then the failed applies whose restore no process
     /// is going to start.
     ///

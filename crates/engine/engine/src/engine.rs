@@ -249,6 +249,13 @@ impl Engine {
             && !self.is_neighbour_running(&holder.owner).unwrap_or(is_leased)
     }
 
+    /// Whether a lease is held from another data directory, so that only its expiry can show that the holder has died.
+    pub fn is_held_elsewhere(&self, holder: &LeaseHolder) -> bool {
+        holder.owner != self.shared.options.owner
+            && self.is_neighbour_running(&holder.owner).is_none()
+            && !self.is_gone(holder)
+    }
+
     /// Whether the owner of a lease is still running, if it is a process of this data directory; otherwise `None`.
     fn is_neighbour_running(&self, owner: &OwnerId) -> Option<bool> {
         self.shared.options.neighbours.as_ref()?.is_running(owner)

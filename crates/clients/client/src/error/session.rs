@@ -45,6 +45,8 @@ pub enum SessionError {
     UnconfirmedRestore { apply: String },
     #[error("operation {operation} is interrupted: its process is gone")]
     Interrupted { operation: String },
+    #[error("operation {operation} is applying this plan on another machine, or was killed there just now")]
+    HeldElsewhere { operation: String },
     #[error("operation {apply} is not restored yet: {reason}")]
     PostponedRestore { apply: String, reason: String },
     #[error("cannot use the instance key")]
@@ -84,6 +86,7 @@ impl SessionError {
             self,
             Self::ForeignOperation { .. }
                 | Self::Interrupted { .. }
+                | Self::HeldElsewhere { .. }
                 | Self::UnconfirmedRollback { .. }
                 | Self::UnconfirmedRestore { .. }
                 | Self::PostponedRestore { .. }
@@ -128,6 +131,9 @@ impl SessionError {
             Self::Interrupted { operation } => Some(format!(
                 "to go on, start its server or repeat its command; to end it, run `formwork cancel {operation}`"
             )),
+            Self::HeldElsewhere { .. } => {
+                Some("a killed command's lock expires within 15 seconds; to wait and go on, add `--lock-timeout 1m`".to_owned())
+            }
             Self::UnconfirmedRollback { operation } => Some(format!(
                 "to delete the objects, run `formwork cancel {operation} --yes`; to keep them, run `formwork cancel \
                  {operation} --force --yes`"

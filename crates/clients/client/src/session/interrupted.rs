@@ -77,10 +77,16 @@ impl Resumer {
 
     /// The interrupted operation that applies the review with this id, or the saved plan with this hash.
     pub(super) async fn repeatable(&self, name: &str) -> Result<Option<OperationId>, SessionError> {
+        let applies_it = |operation: &&InterruptedOperation| {
+            operation.saved_as.as_deref() == Some(name) && self.is_own(operation)
+        };
+        // These come first, so that a lease which expires between the two reads is not missed.
+        let held = self.control.instance.held_elsewhere().await?;
+        if let Some(operation) = held.iter().find(applies_it) {
+            return Err(SessionError::HeldElsewhere { operation: operation.record.id.to_string() });
+        }
         let operations = self.control.instance.interrupted().await?;
-        let found = operations
-            .iter()
-            .find(|operation| operation.saved_as.as_deref() == Some(name) && self.is_own(operation));
+        let found = operations.iter().find(applies_it);
         Ok(found.map(|operation| apply_of(&operation.record.id)))
     }
 

@@ -385,7 +385,7 @@ impl Session {
     /// [attend](Self::attend) it as started.
     ///
     /// # Errors
-    /// The store can't be read.
+    /// Another machine still holds that operation, or the store can't be read.
     pub fn repeatable<'a>(
         &'a self,
         name: &'a str,

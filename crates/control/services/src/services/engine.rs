@@ -62,6 +62,11 @@ impl RunningOperations {
         self.0.is_gone(holder)
     }
 
+    /// Whether a process of another data directory has a lease that has not expired.
+    pub fn is_held_elsewhere(&self, holder: &LeaseHolder) -> bool {
+        self.0.is_held_elsewhere(holder)
+    }
+
     pub async fn shutdown(&self, grace: Duration) {
         self.0.shutdown(grace).await;
     }

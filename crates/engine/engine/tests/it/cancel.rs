@@ -1,4 +1,4 @@
-//! Requests to cancel that another process has stored.
+//! Requests to cancel that another process has stored, and the lease that such a process sees.
 
 use crate::common::plans::PlanMaker;
 use crate::common::{World, begin, failure};
@@ -43,4 +43,20 @@ async fn a_recovery_starts_no_step_of_an_operation_that_was_canceled_meanwhile()
     assert_eq!(failure(&recovered[0].finished().await).0, "CANCELED");
     assert_eq!(world.provider.created(), 1);
     assert!(world.provider.objects().is_empty(), "it is rolled back");
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_machine_takes_a_lease_for_held_until_it_expires() {
+    let world = World { shares_store: true, ..World::new() };
+    world.provider.next(Operation::Create, "a", How::Hang);
+    let owner = world.engine();
+    begin(&owner, "op", PlanMaker::create().creates("a", &[]).plan(), Vec::new()).await;
+    world.provider.saw(Operation::Create, "a").await;
+    let open = world.store.reader().open_operations().await.expect("the store reads");
+    let holder = open[0].holder.as_ref().expect("it is held");
+
+    let other = world.engine_as("owner-2", Arc::new(NoHooks));
+    assert!(other.is_held_elsewhere(holder) && !owner.is_held_elsewhere(holder));
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert!(!other.is_held_elsewhere(holder));
 }
