@@ -115,7 +115,7 @@ pub(crate) use only_pkl::calls_pkl;
 pub(crate) use operator::{Admin, Agent, AgentStart, Configure, PruneHistory};
 pub(crate) use parsing::{Invocation, command_tree, parse};
 pub(crate) use pkl::{
-    Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports, PklPackage, PklProject,
+    OMITTED, Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports, PklPackage, PklProject,
     PklProjects, PklReports, PklResolve, PklRun, PklTest, TestReporter, TraceMode,
 };
 pub(crate) use plugin::{

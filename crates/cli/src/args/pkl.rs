@@ -346,10 +346,13 @@ pub(super) fn assignment(text: &str) -> Result<Assignment, std::convert::Infalli
     })
 }
 
+/// Stands for a value that the user must fill in.
+pub(crate) const OMITTED: char = '…';
+
 /// Like [`assignment`], but rejects the mark that a suggested command has in place of a value.
 pub(super) fn filled_assignment(text: &str) -> Result<Assignment, &'static str> {
     let value = text.split_once('=').map_or(text, |(_, value)| value);
-    if value.chars().eq([crate::ui::hint::OMITTED]) {
+    if value.chars().eq([OMITTED]) {
         return Err("a suggested command leaves out values. Replace `…` with the one that you passed before");
     }
     assignment(text).map_err(|never| match never {})

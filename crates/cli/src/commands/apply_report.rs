@@ -281,8 +281,8 @@ impl ApplyReport {
 
 /// Fetches an ended operation as a command, which has the state of each stack.
 async fn read_command(session: &Session, id: &str) -> Result<(CommandStatus, CommandDetails), CommandError> {
-    let found = super::command::fetch(session, id).await?;
-    Ok((super::command::single_command(&found)?, decode(&found["Commands"][0])?))
+    let found = super::command_status::fetch(session, id).await?;
+    Ok((super::command_status::single_command(&found)?, decode(&found["Commands"][0])?))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! `command status`, `command list`, `status command` and `cancel`.
 
 use super::answer::{exit_code, print_output, query_source, send_request};
+use super::command_status::{decode_for_display, fetch, single_command};
 use super::deploy::follow;
 use crate::args::{Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::error::CommandError;
@@ -9,9 +10,7 @@ use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::{command as shown, say};
 use formwork_api::view::decode;
-use formwork_api::{
-    CancelCommands, CanceledCommands, Client, CommandDetails, CommandStatuses, HttpMethod, TransportError,
-};
+use formwork_api::{CancelCommands, CanceledCommands, CommandStatuses, HttpMethod};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
@@ -42,33 +41,6 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
         return Ok(Exit::Done);
     }
     Ok(exit_code(session, command.state == "Success", command.error.as_ref()))
-}
-
-/// Fetches a command with the state of each resource. The response is a one-element list.
-pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
-    let path = format!("/commands/{}/status", Client::segment(id));
-    send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
-}
-
-/// Decodes commands for human output. Each is shown under its own name, such as `rollback`, and an emergency is marked.
-pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, CommandError> {
-    let mut list: CommandStatuses = decode(found)?;
-    for (at, command) in list.commands.iter_mut().enumerate() {
-        let details: CommandDetails = decode(&found["Commands"][at])?;
-        if let Some(name) = details.name {
-            command.command = name;
-        }
-        if details.provenance.is_some_and(|about| about.emergency.is_some()) {
-            command.command.push_str(" (emergency)");
-        }
-    }
-    Ok(list)
-}
-
-/// Decodes the command in a one-element list.
-pub(super) fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
-    let command = decode_for_display(found)?.commands.pop();
-    Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }
 
 /// Prints a command with the state of each resource.

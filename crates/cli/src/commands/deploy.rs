@@ -433,8 +433,8 @@ async fn follow_with(
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
                 if progress.needs_outcomes(&end)
-                    && let Ok(found) = Box::pin(super::command::fetch(session, operation)).await
-                    && let Ok(command) = super::command::single_command(&found)
+                    && let Ok(found) = Box::pin(super::command_status::fetch(session, operation)).await
+                    && let Ok(command) = super::command_status::single_command(&found)
                 {
                     progress.set_outcomes(&command.resource_updates.unwrap_or_default());
                 }

@@ -3,7 +3,8 @@
 //! Both show an operation's provenance, which the command that starts the operation reports.
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
-use super::command::{decode_for_display, fetch, fetch_details, search, single_command};
+use super::command::{fetch_details, search};
+use super::command_status::{decode_for_display, fetch, single_command};
 use super::deploy::follow;
 use crate::args::{Blame, Command, Global, History, Layout, Review, Static};
 use crate::error::CommandError;

@@ -9,6 +9,7 @@ mod apply_report;
 mod basics;
 mod chat;
 mod command;
+mod command_status;
 mod completions;
 mod configure;
 mod console;

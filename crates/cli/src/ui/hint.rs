@@ -1,14 +1,11 @@
 //! The parts of suggested commands. A suggestion must reach the same server and the same environment as the command
 //! that prints it, and must not show a value that was passed to that command, since any of them may be secret.
 
-use crate::args::{self, Assignment, ParameterArgs, VarFiles};
+use crate::args::{self, Assignment, OMITTED, ParameterArgs, VarFiles};
 use crate::ui::text::{lines, shell_word};
 use parking_lot::Mutex;
 use std::path::Path;
 use std::sync::OnceLock;
-
-/// Stands for a value that the user must fill in.
-pub(crate) const OMITTED: char = '…';
 
 /// The commands that never use a profile.
 const LOCAL: [&str; 11] =

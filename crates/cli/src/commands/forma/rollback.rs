@@ -4,7 +4,7 @@ use super::options::{RequestOptions, RequestSource};
 use super::refresh::RefreshOption;
 use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{Layout, Rollback};
-use crate::commands::command::{fetch, single_command};
+use crate::commands::command_status::{fetch, single_command};
 use crate::commands::environment_stacks::selected_stacks;
 use crate::context::context;
 use crate::error::CommandError;

@@ -8,7 +8,7 @@ use crate::args::{self, Assignment, Command, Mcp, Static};
 use crate::commands::answer::send_request;
 use crate::commands::language::Language;
 use crate::commands::{
-    command, drift, environment_stacks, forma, formation_name, review, rules, stacks, template_values,
+    command_status, drift, environment_stacks, forma, formation_name, review, rules, stacks, template_values,
 };
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
@@ -65,8 +65,8 @@ impl JobContext<'_> {
                 if self.arguments.allow_apply {
                     session.resume(&id).await?;
                 }
-                let mut found = command::fetch(session, &id).await?;
-                if command::single_command(&found)?.end_ts.is_some()
+                let mut found = command_status::fetch(session, &id).await?;
+                if command_status::single_command(&found)?.end_ts.is_some()
                     || mark_interrupted(session, &mut found).await?
                 {
                     return Ok(found);
@@ -77,7 +77,7 @@ impl JobContext<'_> {
                     lock_wait::has_ended(session.client(), &id),
                 )
                 .await;
-                command::fetch(session, &id).await
+                command_status::fetch(session, &id).await
             }
             Job::Validate(source) => {
                 let file = self.supervise(session, &source, None).await?;

@@ -1,0 +1,36 @@
+//! Fetches and decodes the status of a command.
+
+use super::answer::send_request;
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_api::view::decode;
+use formwork_api::{Client, CommandDetails, CommandStatuses, HttpMethod, TransportError};
+use serde_json::Value;
+use std::sync::Arc;
+
+/// Fetches a command with the state of each resource. The response is a one-element list.
+pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
+    let path = format!("/commands/{}/status", Client::segment(id));
+    send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
+}
+
+/// Decodes commands for human output. Each is shown under its own name, such as `rollback`, and an emergency is marked.
+pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, CommandError> {
+    let mut list: CommandStatuses = decode(found)?;
+    for (at, command) in list.commands.iter_mut().enumerate() {
+        let details: CommandDetails = decode(&found["Commands"][at])?;
+        if let Some(name) = details.name {
+            command.command = name;
+        }
+        if details.provenance.is_some_and(|about| about.emergency.is_some()) {
+            command.command.push_str(" (emergency)");
+        }
+    }
+    Ok(list)
+}
+
+/// Decodes the command in a one-element list.
+pub(super) fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
+    let command = decode_for_display(found)?.commands.pop();
+    Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
+}
