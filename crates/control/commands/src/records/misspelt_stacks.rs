@@ -15,7 +15,7 @@ use formwork_services::services::Services;
 use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 
-/// What a query selects stacks for.
+/// The purpose for which a query selects stacks.
 #[derive(Clone, Copy)]
 pub enum QueryUse<'a> {
     /// A query destroys nothing of a formation, which therefore counts only once it is deleted.
