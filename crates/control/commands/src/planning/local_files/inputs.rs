@@ -1,6 +1,7 @@
 //! Makes the files that a plan sends its inputs. It carries the bytes of uploads, and has only the digests of the others.
 
 use super::{LocalFiles, NamedFile, checksums_beside, output_of};
+use formwork_core_model::Catalog as _;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, FileContent, InputFile, Patch, Plan, Planned, Row, RowId, Step};
 use formwork_deploy::shared::file_checksums::Checksums;
