@@ -216,7 +216,8 @@ fn a_renamed_target_and_a_new_address_of_the_same_place_change_no_object() {
     assert_eq!((site.file("data"), site.file("copy")), before);
 
     site.declare(&[], &[("old", "new-link")], &[]);
-    site.home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
+    // The file no longer declares `app`, which the destroy leaves.
+    site.home.run(&["destroy", "site/main.pkl", "--yes"]).exits(1);
     assert_eq!(site.file("data"), before.0, "nothing depends on the old target");
 }
 
