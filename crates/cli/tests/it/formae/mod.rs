@@ -384,7 +384,9 @@ fn what_a_provider_does_not_answer_in_full_is_kept() {
     let (home, cloud) = project();
     cloud.define(Kind::new(BUCKET).write_only(&["name"]));
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
-    apply(&home, &[]).ok();
+    // The schema does not call `name` write-only, so the plugin has dropped it.
+    let failed = apply(&home, &[]).exits(1);
+    assert!(failed.stderr.contains("`one` lacks the declared `name`"), "{}", failed.stderr);
     assert_eq!(inventory(&home, "resources")[0]["Label"], json!("one"));
     home.run(&["destroy", "main.pkl", "--yes"]).ok();
     assert!(cloud.snapshot().objects.is_empty());
