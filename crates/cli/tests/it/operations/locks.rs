@@ -178,6 +178,6 @@ fn the_drift_of_a_file_is_that_of_its_own_resources() {
     let patched = run(&world.home, "drift patch.pkl --detailed-exitcode").exits(10).json();
     assert_eq!(patched["stacks"][0]["resources"][0]["logical_id"], "three");
     run(&world.home, "drift mine --file mine.pkl --detailed-exitcode").exits(10);
-    assert!(run(&world.home, "drift new.pkl").ok().stderr.contains("`new` was not checked"));
+    assert!(run(&world.home, "drift new.pkl").exits(1).stderr.contains("has never seen this project"));
     run(&world.home, "drift new.pkl --project-id proj_mistyped").exits(1);
 }
