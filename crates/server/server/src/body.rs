@@ -1,6 +1,7 @@
 //! Reads request bodies within limits of size and time, and checks that they are JSON with the route's fields.
 
 use crate::failure::ApiFailure;
+use crate::options::ServerOptions;
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::json::{self, JsonError};
@@ -11,6 +12,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use utoipa::PartialSchema;
 use utoipa::openapi::{RefOr, Schema};
+
+/// A plan file carries files, so it may be this many times as large as a forma, and take that much longer to arrive.
+const PLAN_FILE_FACTOR: u8 = 5;
 
 /// The fields of a body, from the same schema that the OpenAPI document shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,6 +64,28 @@ pub(crate) async fn read_json(
     let bytes = read_bytes(body, limit, within).await?;
     if bytes.is_empty() && optional {
         return Ok(Json::Object(serde_json::Map::new()));
+    }
+    check_json_content_type(headers)?;
+    parse_json(&bytes)
+}
+
+/// Reads the JSON body of `POST /commands`. Only its plan file may take it beyond the size of a forma.
+pub(crate) async fn read_command(
+    headers: &HeaderMap,
+    body: Body,
+    options: &ServerOptions,
+) -> Result<Json, ApiFailure> {
+    #[derive(serde::Deserialize)]
+    struct WithPlanFile {
+        plan: String,
+    }
+    let limit = options.forma_body;
+    let within = options.body_timeout * u32::from(PLAN_FILE_FACTOR);
+    let bytes = read_bytes(body, limit * usize::from(PLAN_FILE_FACTOR), within).await?;
+    // The other members are skipped here. Parsed, they could take many times their size.
+    let plan_size = || serde_json::from_slice::<WithPlanFile>(&bytes).map_or(0, |body| body.plan.len());
+    if bytes.len() > limit && bytes.len() - limit > plan_size() {
+        return Err(too_large(limit));
     }
     check_json_content_type(headers)?;
     parse_json(&bytes)
@@ -143,15 +169,16 @@ fn read_error(error: &axum::Error, limit: usize) -> ApiFailure {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(error) = cause {
         if error.is::<LengthLimitError>() {
-            return ApiFailure::rejected(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                format!("The body is larger than {limit} bytes"),
-            )
-            .meta(serde_json::json!({ "limit": limit }));
+            return too_large(limit);
         }
         cause = error.source();
     }
     ApiFailure::rejected(StatusCode::BAD_REQUEST, "The body could not be read")
+}
+
+fn too_large(limit: usize) -> ApiFailure {
+    ApiFailure::rejected(StatusCode::PAYLOAD_TOO_LARGE, format!("The body is larger than {limit} bytes"))
+        .meta(serde_json::json!({ "limit": limit }))
 }
 
 /// Returns a body's members, after checking that all are `known` and that the `required` ones are not null.

@@ -31,9 +31,12 @@ pub(crate) async fn take(
         return Ok(next.run(request).await);
     }
     let (mut parts, sent) = request.into_parts();
-    let limit = app.options.forma_body;
-    let within = app.options.body_timeout;
-    let mut sent = body::read_json(&parts.headers, sent, limit, within, false).await?;
+    let options = &app.options;
+    let mut sent = if parts.uri.path().ends_with("/v1/commands") {
+        body::read_command(&parts.headers, sent, options).await?
+    } else {
+        body::read_json(&parts.headers, sent, options.forma_body, options.body_timeout, false).await?
+    };
     let rules = sent.as_object_mut().and_then(|members| members.shift_remove(PROJECT_RULES));
     let rules: BTreeMap<String, String> = serde_json::from_value(rules.unwrap_or_default())
         .map_err(|_| ApiFailure::validation("The body's `project_rules` must be an object of strings"))?;

@@ -183,28 +183,20 @@ async fn submit(
     query: Query,
     request: Request,
 ) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     if command_form::is_form(request.headers()) {
-        let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
         return command_form::submit(&app, principal, &reader, request, &query).await;
     }
-    let reader =
-        BodyReader::in_project(Gate::ApplyForma, app.options.forma_body * usize::from(PLAN_FILE_FACTOR));
-    match read_command(&app, &reader, request).await {
+    match read_command(&app, request).await {
         Ok(command) => run(app, principal, command, &query).await,
         Err(refused) => Err(reader.refusal(&app, &principal, refused).await),
     }
 }
 
-/// A plan file carries files, so it may be this many times as large as a forma, and take that much longer to arrive.
-const PLAN_FILE_FACTOR: u8 = 5;
-
 /// Reads a command from JSON. Its forma and places may be large, and deserialising would copy them, so they are moved.
-async fn read_command(
-    app: &App,
-    reader: &BodyReader,
-    request: Request,
-) -> Result<wire::FormaCommand, RejectedBody> {
-    let mut body = reader.json(request, app.options.body_timeout * u32::from(PLAN_FILE_FACTOR)).await?;
+async fn read_command(app: &App, request: Request) -> Result<wire::FormaCommand, RejectedBody> {
+    let (parts, body) = request.into_parts();
+    let mut body = crate::body::read_command(&parts.headers, body, &app.options).await?;
     let mut take = |name: &str| body.get_mut(name).map(Json::take).filter(|value| !value.is_null());
     let forma = take("forma");
     let places = take("places");

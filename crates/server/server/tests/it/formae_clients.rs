@@ -107,6 +107,25 @@ async fn a_bad_or_unauthorised_form_changes_nothing() {
 }
 
 #[tokio::test]
+async fn only_a_plan_file_may_be_larger_than_a_forma_and_only_with_a_credential() {
+    let world = World::with(ServerOptions { forma_body: 1000, ..ServerOptions::default() }).await;
+    let large = "x".repeat(2000);
+    let cases = [
+        (json!({ "command": "apply", "forma": { "Description": large } }), 413),
+        (json!({ "command": "apply", "plan": "x", "forma": { "Description": large } }), 413),
+        (json!({ "command": "apply", "plan": "x".repeat(5000) }), 413),
+        // It is read, and found to be no plan.
+        (json!({ "command": "apply", "plan": large }), 400),
+    ];
+    for (mut body, status) in cases {
+        assert_eq!(world.bearing("").post("/commands", body.clone()).await.status, 401);
+        assert_eq!(world.post("/commands", body.clone()).await.status, status);
+        body["project_rules"] = json!({});
+        assert_eq!(world.post("/commands?project_rules=true", body).await.status, status);
+    }
+}
+
+#[tokio::test]
 async fn the_admin_routes_accept_an_empty_body() {
     let world = World::new().await;
     for route in ["synchronize", "discover", "check-ttl", "reap"] {
