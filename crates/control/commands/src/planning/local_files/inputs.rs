@@ -170,6 +170,8 @@ impl LocalFiles<'_> {
         is_named
             && is_read
             && !file.location.exists()
+            // Some providers look for such a file in the home directory.
+            && !file.name.starts_with('~')
             && !self.may_be_built(plan, step, file)
             && !plan.steps.iter().any(is_builder)
     }

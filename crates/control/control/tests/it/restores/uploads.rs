@@ -17,9 +17,13 @@ use tempfile::TempDir;
 
 /// Things that upload the file in their `source`.
 fn uploading_types(provider: &Arc<ScriptedPlugin>) -> OutsideTypes {
-    provider.cloud().upload_property = Some("source");
+    uploading_from(provider, "source")
+}
+
+fn uploading_from(provider: &Arc<ScriptedPlugin>, property: &'static str) -> OutsideTypes {
+    provider.cloud().upload_property = Some(property);
     let mut hints = PluginHints::default();
-    hints.add_upload(THING.to_owned(), "source".to_owned());
+    hints.add_upload(THING.to_owned(), property.to_owned());
     let mut outside = types(provider);
     outside.plugins.hints = Arc::new(hints);
     outside
@@ -205,6 +209,26 @@ async fn a_missing_upload_is_refused_before_any_change_until_it_is_built() {
     service.build("late");
     service.apply_file(&text).await.unwrap();
     assert_eq!(service.running_code(), "late");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_in_the_home_directory_is_left_to_the_provider() {
+    // This provider does not read the file.
+    let service = Service::new().await;
+    service.bench.world.provider.cloud().upload_property = None;
+    service.bench.succeed(with(things("api=1"), "/Resources/0/Properties/source", "~/api.zip".into())).await;
+    assert_eq!(service.bench.get("api", "source"), "~/api.zip");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listed_upload_is_carried_whatever_its_property_is_called() {
+    let bench = Bench::with_types(|provider| uploading_from(provider, "uses")).await;
+    let service = Service { bench, checkout: tempfile::tempdir().unwrap() };
+    service.build("reviewed");
+    let text = service.save(with(things("api=1"), "/Resources/0/Properties/uses", json!(service.archive()))).await;
+    service.build("unreviewed");
+    service.apply_file(&text).await.unwrap();
+    assert_eq!(service.running_code(), "reviewed");
 }
 
 #[tokio::test(start_paused = true)]
