@@ -123,6 +123,9 @@ pub(crate) struct PlanFormation {
     /// Plan this revision's template
     #[arg(long, value_name = "N", requires = "formation_id", conflicts_with_all = ["template", "template_file"])]
     pub(crate) revision: Option<u64>,
+    /// In a return to a revision, delete this resource's object even if it has gained data (repeatable)
+    #[arg(long, value_name = "LOGICAL_ID", require_equals = true, conflicts_with_all = ["template", "template_file"])]
+    pub(crate) force: Vec<String>,
     /// Plan from the stored state, without reading the live objects
     #[arg(long)]
     pub(crate) no_refresh: bool,
@@ -178,6 +181,9 @@ pub(crate) struct UpdateFormation {
     /// Apply this revision's template again
     #[arg(long, value_name = "N", conflicts_with_all = ["template", "template_file"])]
     pub(crate) revision: Option<u64>,
+    /// In a return to a revision, delete this resource's object even if it has gained data (repeatable)
+    #[arg(long, value_name = "LOGICAL_ID", require_equals = true, conflicts_with_all = ["template", "template_file"])]
+    pub(crate) force: Vec<String>,
     /// Static annotations, as JSON; `null` clears them
     #[arg(long, value_name = "JSON")]
     pub(crate) metadata: Option<String>,

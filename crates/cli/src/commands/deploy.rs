@@ -1,6 +1,6 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
-use super::formation::{path, take_over_query};
+use super::formation::{force_query, path, take_over_query};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
 use crate::args::{
@@ -73,7 +73,8 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
     super::update_warnings::print(session, arguments, source.as_ref(), &body).await;
-    let query = [DO_NOT_WAIT, take_over_query(arguments.take_over)].concat();
+    let forced = arguments.force.join(",");
+    let query = [DO_NOT_WAIT, take_over_query(arguments.take_over), force_query(&forced).as_slice()].concat();
     // An outdated plan is made again, unless the user has asked for one exact plan.
     let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };
     let accepted =

@@ -42,7 +42,9 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("save", arguments.save.then_some(true))
         .build();
     let client = session.client().clone().with_timeout(None);
-    let query = session.in_environment(take_over_query(arguments.take_over));
+    let forced = arguments.force.join(",");
+    let flags = [take_over_query(arguments.take_over), force_query(&forced).as_slice()].concat();
+    let query = session.in_environment(&flags);
     let answer = client.request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
@@ -96,4 +98,9 @@ pub(crate) fn path(formation: &FormationId) -> String {
 /// The query of `--take-over`.
 pub(super) fn take_over_query(take_over: bool) -> &'static [(&'static str, &'static str)] {
     if take_over { &[("take_over", "true")] } else { &[] }
+}
+
+/// The query of `--force`, for logical ids that are separated by commas.
+pub(super) fn force_query(ids: &str) -> Option<(&str, &str)> {
+    (!ids.is_empty()).then_some(("force", ids))
 }

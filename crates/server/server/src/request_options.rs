@@ -51,6 +51,12 @@ pub(crate) const REFRESH_RESOURCES: Parameter = Parameter {
     doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas. `*` stands for those with known drift.",
 };
 
+pub(crate) const FORCE: Parameter = Parameter {
+    name: "force",
+    kind: "string",
+    doc: "In a return to a `revision`: the logical ids of the resources to delete even if they have gained data, separated by commas.",
+};
+
 pub(crate) const ON_FAILURE: Parameter = Parameter {
     name: "on_failure",
     kind: "string",
@@ -67,15 +73,16 @@ pub(crate) fn of_query(query: &Query) -> Result<RequestOptions, ApiFailure> {
 pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOptions, ApiFailure> {
     let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
     let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
+    let logical_ids = |parameter: &Parameter| -> Vec<String> {
+        query.text(parameter.name).into_iter().flat_map(|ids| ids.split(',')).map(str::to_owned).collect()
+    };
     Ok(RequestOptions {
         decisions: decisions(query)?,
         take_over: query.flag(TAKE_OVER.name, false)?,
         restores: restores(query)?,
         refresh: refresh(query)?,
-        refresh_resources: query
-            .text(REFRESH_RESOURCES.name)
-            .map(|ids| ids.split(',').map(str::to_owned).collect())
-            .unwrap_or_default(),
+        refresh_resources: logical_ids(&REFRESH_RESOURCES),
+        forced: logical_ids(&FORCE),
         source: RequestSource {
             lacks_id: query.text_or_empty(SOURCE_PROJECT.name) == Some(""),
             has_moved: query.flag(SOURCE_MOVED.name, false)?,

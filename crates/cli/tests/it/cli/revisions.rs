@@ -28,7 +28,8 @@ fn what_changed_is_shown_and_an_earlier_template_is_applied_again() {
     golden!("diff of two revisions", diff.shown());
     home.run(&["diff-formation-revisions", &id, "--from", "1", "--to", "9"]).exits(1);
 
-    let back = home.json(&["update-formation", "--formation-id", &id, "--revision", "1"]);
+    home.run(&["plan-formation", "--formation-id", &id, "--revision", "1", "--force=M"]).ok();
+    let back = home.json(&["update-formation", "--formation-id", &id, "--revision", "1", "--force=M"]);
     assert_eq!(back["status"], "active");
     assert_eq!(home.all(&["list-memories"])[0]["name"], "one");
     let one = ["get-formation-revision", &id, "--revision"];

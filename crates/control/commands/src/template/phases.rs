@@ -46,6 +46,7 @@ impl Formations {
             notes(&checked.template, plan_input.supplied, &state.input.desired, catalog, &state.output.plan);
         notes.kept_secrets = kept.names;
         notes.origin = Some(plan_input.origin());
+        notes.forced.clone_from(&plan_input.options.forced);
         // A formation has other checks than the stack of a forma.
         let (mut prepared, _) = Box::pin(self.planner.prepare(plan_input.caller, state, Vec::new())).await?;
         prepared.notes = notes;

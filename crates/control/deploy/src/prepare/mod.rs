@@ -20,10 +20,10 @@ use crate::shared::history::Notes;
 use crate::shared::history::confirmations::PartsByStack;
 use crate::shared::history::state_edit::StateEdit;
 use crate::shared::request::AskedQuestions;
-use crate::shared::steps::ResourceKey;
+use crate::shared::steps::{ResourceKey, key_of};
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, InputLeaf, InputPart, InstanceKey, Json, Label, Observation, Plan,
-    PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId,
+    PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, Step,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
@@ -110,6 +110,12 @@ pub struct PreparedPlan {
 }
 
 impl PreparedPlan {
+    /// Whether `--force=LABEL` lets an undo delete the data in a step's object.
+    pub(crate) fn may_lose_data(&self, step: &Step) -> bool {
+        self.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)))
+            || self.notes.forced.iter().any(|label| label == step.label.as_str())
+    }
+
     /// A plan with the rows that it was made from, and nothing else.
     pub fn new(plan: Arc<Plan>, hash: PlanHash, rows: Vec<Row>) -> Self {
         Self {

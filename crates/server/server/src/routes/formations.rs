@@ -10,7 +10,7 @@ use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
-    REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, UNKNOWN_OUTCOMES,
+    FORCE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, UNKNOWN_OUTCOMES,
 };
 use crate::routing::{delete, get, post, put};
 use crate::source_lines::SentTemplate;
@@ -126,7 +126,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "PlanFormation",
         )
         .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES, AS_STACK])
+        .query([REFRESH, REFRESH_RESOURCES, AS_STACK, FORCE])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -157,7 +157,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "UpdateFormation",
         )
         .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES])
+        .query([REFRESH, REFRESH_RESOURCES, FORCE])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))

@@ -10,8 +10,8 @@ use crate::openapi::{list_of, page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
-    ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_MOVED, SOURCE_PROJECT, TAKE_OVER,
-    UNKNOWN_OUTCOMES,
+    FORCE, ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_MOVED, SOURCE_PROJECT,
+    TAKE_OVER, UNKNOWN_OUTCOMES,
 };
 use crate::routing::{get, post};
 use crate::{request_options, views};
@@ -83,7 +83,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:PlanStack")
         .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
+        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
         .body(reference("SubmitReview"))
         .answers(201, reference("Review"))
         .answers(200, reference("SupersededReviews"))
@@ -108,7 +108,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SIMULATE, COMPARE, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED])
-        .query([TAKE_OVER, REFRESH, REFRESH_RESOURCES, ON_FAILURE])
+        .query([TAKE_OVER, REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
         .optional_body(reference("SubmitReview"))
         .answers(200, reference("Review"))
         .answers(202, reference("Review"))

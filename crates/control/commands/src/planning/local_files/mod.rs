@@ -165,7 +165,9 @@ impl<'a> LocalFiles<'a> {
             collect(&properties["inputs"], &mut Path::of(["inputs"]), false, &mut found);
         } else if !abilities.data_source && !target.as_str().is_empty() {
             collect(properties, &mut Path::root(), false, &mut found);
-            if let Some(name) = self.catalog.hints().upload(type_name).filter(|name| !may_name_sent_file(name)) {
+            if let Some(name) =
+                self.catalog.hints().upload(type_name).filter(|name| !may_name_sent_file(name))
+            {
                 collect(&properties[name], &mut Path::of([name]), true, &mut found);
             }
         }

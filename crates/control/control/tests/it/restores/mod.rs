@@ -2,6 +2,7 @@
 
 mod inputs;
 mod reports;
+mod revisions;
 mod rollbacks;
 mod takeovers;
 mod texts;

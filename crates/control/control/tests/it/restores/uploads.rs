@@ -225,7 +225,8 @@ async fn a_listed_upload_is_carried_whatever_its_property_is_called() {
     let bench = Bench::with_types(|provider| uploading_from(provider, "uses")).await;
     let service = Service { bench, checkout: tempfile::tempdir().unwrap() };
     service.build("reviewed");
-    let text = service.save(with(things("api=1"), "/Resources/0/Properties/uses", json!(service.archive()))).await;
+    let text =
+        service.save(with(things("api=1"), "/Resources/0/Properties/uses", json!(service.archive()))).await;
     service.build("unreviewed");
     service.apply_file(&text).await.unwrap();
     assert_eq!(service.running_code(), "reviewed");

@@ -1,9 +1,10 @@
 //! Refuses an undo's deletes of objects that have gained data, unless `--force=LABEL` names them, and the resources whose drift a
 //! restore would overwrite.
 //!
-//! The undo leaves out the resources that the error names, and plans again.
+//! The undo leaves out the resources that the error names, and plans again. A formation's return to a revision deploys a
+//! whole template, so it is rejected instead.
 
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
 use crate::shared::steps::key_of;
@@ -11,8 +12,9 @@ use formwork_core_model::group::{GroupChanges, RESOURCES, destroyed_objects};
 use formwork_core_model::{
     DeletionPolicy, Diagnostic, ErrorCode, Path, Plan, Row, RowId, Step, Stored, Subject,
 };
+use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The attributes with which a provider deletes an object together with its contents.
 const FORCING: [&str; 2] = ["force_destroy", "force_delete"];
@@ -21,8 +23,13 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let PlannedCommand::Undo { keeps_drift } = context.front_end.command() else { return Ok(()) };
     let GuardContext { plan, prepared, .. } = *context;
+    let revision = prepared.notes.returns_to();
+    let keeps_drift = match context.front_end.command() {
+        PlannedCommand::Undo { keeps_drift } => keeps_drift,
+        _ if revision.is_some() => &BTreeSet::new(),
+        _ => return Ok(()),
+    };
     let mut contents = BTreeMap::new();
     for warning in assessment.warnings(Intent::Run) {
         if warning.precise_code == Some(ErrorCode::UnmanagedContents)
@@ -41,7 +48,7 @@ pub(super) async fn check(
         if keeps_drift.contains(&row.id) && overwrites.iter().any(|overwrite| overwrite.resource == key) {
             drifted.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
         }
-        if !prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key)) {
+        if !prepared.may_lose_data(step) {
             let reason = contents.get(&row.id).filter(|_| step.deletes_object()).cloned();
             let reason = reason.or_else(|| forced_delete(plan, step, row));
             with_data.extend(reason.map(|reason| (row.id.clone(), reason)));
@@ -49,7 +56,25 @@ pub(super) async fn check(
     }
     refuse(ErrorCode::InvalidValue, drifted)?;
     with_data.dedup_by(|left, right| left.0 == right.0);
+    if let Some(number) = revision
+        && !with_data.is_empty()
+    {
+        let errors = with_data.iter().map(|(row, reason)| loss_error(rows[row].label.as_str(), reason));
+        let error =
+            ControlError::validation(format!("Cannot return to revision {number}. Nothing was changed."));
+        assessment.refuse(RefusalKind::Rejected, error.with_diagnostics(errors));
+        return Ok(());
+    }
     refuse(ErrorCode::UnmanagedContents, with_data)
+}
+
+/// The error for a resource whose data a return to a revision would delete.
+fn loss_error(label: &str, reason: &str) -> Diagnostic {
+    let message = format!("Cannot roll back `{label}`: {reason}");
+    Diagnostic::error(ErrorCode::UnmanagedContents, Path::of(["resources", label]), message).hint(format!(
+        "to keep it, deploy the revision's template with `{label}` as it is now. To give up that data, pass `--force={}`",
+        shell_word(label)
+    ))
 }
 
 /// The reason against a step that would delete an object together with its contents, which no read shows.

@@ -56,6 +56,9 @@ pub struct Notes {
     /// Where a template came from, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<TemplateOrigin>,
+    /// The logical ids of the resources whose data a return to a revision may delete.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub forced: Vec<String>,
 }
 
 /// The origin of a deploy's template and parameters, so that a retry can repeat it.
@@ -71,6 +74,11 @@ pub struct TemplateOrigin {
 }
 
 impl Notes {
+    /// The revision that a formation's deploy returns to.
+    pub(crate) fn returns_to(&self) -> Option<u64> {
+        self.origin.as_ref()?.revision
+    }
+
     /// Finds the lines of the properties that a plan sets. `path_of` gives the path of a step's properties in the
     /// source.
     pub fn locate(&mut self, plan: &Plan, source: &SourceMap, path_of: &dyn Fn(&Step) -> Option<Path>) {

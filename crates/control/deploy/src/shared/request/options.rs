@@ -23,6 +23,8 @@ pub struct RequestOptions {
     pub plan_hash: Option<PlanHash>,
     /// Whether to overwrite all drift. A forma's selection can allow that for single resources.
     pub force: bool,
+    /// The logical ids of the resources whose data a formation's return to a revision may delete.
+    pub forced: Vec<String>,
     /// Whether a rollback leaves the drifted resources that it does not change as they are. A forma's selection says that for an
     /// apply.
     pub keeps_drift: bool,

@@ -9,10 +9,9 @@ use crate::assess::Assessor;
 use crate::describe::contents::DeletedContents;
 use crate::locate::places::Places;
 use crate::prepare::PreparedPlan;
-use crate::shared::steps::key_of;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, Sameness, Step, is_target_stack};
+use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, Sameness, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
 use formwork_plugin::{Fate, ManagedObject};
 use std::collections::BTreeSet;
@@ -58,7 +57,7 @@ impl Assessor {
         let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
         let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
-        let is_rollback = prepared.notes.rollback_to.is_some();
+        let is_rollback = prepared.notes.rollback_to.is_some() || prepared.notes.returns_to().is_some();
         let actor = ActorId::from(if is_restore || is_rollback { UNDO_ACTOR } else { ACTOR });
         match self.engine.contents(&plan.project, &actor, &*plugin, &endpoint, objects).await {
             Ok(all) => {
@@ -86,11 +85,9 @@ impl Assessor {
                     contained_object.remains() && *scope == Sameness::Same
                 };
                 // The objects that a rollback deletes were in use, so their data is at stake too.
-                let consent = prepared.overwrite_consent.as_ref();
-                let is_forced =
-                    |step: &Step| consent.is_some_and(|consent| consent.forced.contains(&key_of(step)));
                 let is_at_stake = site.contained_objects.iter().any(is_at_stake)
-                    || is_rollback && site.deletions.iter().any(|deletion| !is_forced(deletion.step));
+                    || is_rollback
+                        && site.deletions.iter().any(|deletion| !prepared.may_lose_data(deletion.step));
                 facts.diagnostics.push(judge::unknown(&site.deletions, &failure.message, is_at_stake));
             }
         }
