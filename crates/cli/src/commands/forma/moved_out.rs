@@ -8,16 +8,19 @@ use crate::commands::known_project::stacks_of;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
-use formwork_api::view::decode;
-use formwork_api::{HttpMethod, StackOutputs, StateEntry};
+use formwork_api::view::{Change, FormaResult, decode};
+use formwork_api::{FormaCommand, FormaCommandKind, FormaMode, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::error::AllError;
 use formwork_client::forma::all::{self, AllInput};
+use formwork_client::forma::request;
 use formwork_client::project::id::Source;
-use formwork_forma::{Forma, Resource};
+use formwork_core_model::MODULE_TYPE;
+use formwork_forma::{Forma, Resource, wire};
+use serde_json::json;
 use std::sync::Arc;
 
 /// Those resources, as `STACK/LABEL`, and `STACK/*` for each stack where a move cannot be ruled out. The other formae are
-/// evaluated only if this one has dropped any. Whatever cannot be read is an error, since the destroy deletes each dropped
+/// evaluated and planned only if this one has dropped any. Whatever cannot be read is an error, since the destroy deletes each dropped
 /// resource that is not returned.
 pub(super) async fn find(
     session: &Session,
@@ -71,21 +74,50 @@ pub(super) async fn find(
             member.source, dropped[0].label
         )));
     }
-    // A namesake that is applied in its own stack is another resource.
-    whole
-        .resources
-        .retain(|other| !is_own(&other.stack) && !entries.iter().any(|entry| is_same(other, entry)));
-    let labels: Vec<_> =
-        whole.resources.iter().flat_map(|other| other.alias.iter().chain([&other.label])).collect();
+    if whole.resources.iter().all(|resource| is_own(&resource.stack)) {
+        return Ok(kept);
+    }
+    // The planner knows every way to move a resource. If it gives no answer, any of them may have moved.
+    let planned = plan_apply(session, &whole, arguments.project_id.as_deref()).await.ok();
+    let others: Vec<&Change> = planned
+        .iter()
+        .flat_map(|planned| &planned.plan.changes)
+        .filter(|change| !change.stack.as_deref().is_some_and(is_own))
+        .collect();
+    let is_doubtful = planned.is_none() || others.iter().any(|change| may_take_object(change));
     for entry in dropped {
-        // An alias may name the stack too.
-        let address = format!("{}/{}", entry.stack, entry.label);
-        if labels.iter().any(|label| label.as_str() == entry.label || label.as_str() == address) {
-            kept.push(address);
-        } else if whole.resources.iter().any(|other| other.type_name.as_str() == entry.type_name) {
-            // Only a plan can tell whether that is the same object under a new label.
+        if others.iter().any(|change| moves(change, entry)) {
+            kept.push(format!("{}/{}", entry.stack, entry.label));
+        } else if is_doubtful {
             kept.push(format!("{}/*", entry.stack));
         }
     }
     Ok(kept)
+}
+
+/// Plans the apply of the listed formae against the state alone.
+async fn plan_apply(session: &Session, whole: &Forma, tenant: Option<&str>) -> Result<FormaResult, CommandError> {
+    let document = wire::write(whole);
+    session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&document))?;
+    #[cfg(feature = "terraform")]
+    super::sent_code::send(session, whole, tenant).await?;
+    let project = super::all::source()?.project.unwrap_or_default();
+    let query = session.in_environment(&[("refresh", "none"), ("source_project", &project)]);
+    let apply = request(FormaCommandKind::Apply, tenant);
+    let body = json!(FormaCommand { forma: Some(document), mode: Some(FormaMode::Reconcile), ..apply });
+    Ok(decode(&send_request(session, HttpMethod::Post, "/commands", &query, Some(&body), &Arc::default()).await?)?)
+}
+
+fn moves(change: &Change, entry: &StateEntry) -> bool {
+    let from = &change.details.moved_from;
+    from.get("stack") == Some(&entry.stack) && *from.get("label").unwrap_or(&change.logical_id) == entry.label
+}
+
+/// Whether a resource gets an object that it does not have yet. One of any type may turn out to be a dropped one's.
+fn may_take_object(change: &Change) -> bool {
+    match change.action.as_str() {
+        "create" | "adopt" | "replace" => true,
+        "update" => change.resource_type == MODULE_TYPE || change.effect.destroys,
+        _ => false,
+    }
 }

@@ -37,8 +37,15 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     let aliased = with_extra("b").replace(r#"label = "extra""#, r#"label = "moved"; alias = "a/extra""#);
     home.write("site/b.pkl", aliased);
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
-    home.write("site/b.pkl", with_extra("b").replace(r#"label = "extra""#, r#"label = "moved""#));
+    // Only an apply would show whose object a resource of another type has.
+    let link = r#"new fs.Symlink { label = "link"; path = "extra"; pointsTo = "b" }"#;
+    home.write("site/b.pkl", forma(&out, "b", "1").replace("\n  file\n", &format!("\n  {link}\n")).replace("; sum = file.res.sha256", ""));
     says(&home, "destroy a.pkl --yes", 1, "does not declare: `extra`");
+    // An applied resource is edited to point at it.
+    home.write("site/b.pkl", forma(&out, "b", "1"));
+    run(&home, "apply b.pkl --yes").ok();
+    home.write("site/b.pkl", forma(&out, "b", "1").replace(r#"path = "b""#, r#"path = "extra""#));
+    says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     home.write("site/b.pkl", with_extra("b"));
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     assert!(out.join("extra").exists() && !out.join("a").exists());
