@@ -108,6 +108,9 @@ pub struct Selection {
     /// These, and all that depends on them, are left as they are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub exclude: Vec<String>,
+    /// In a destroy, the stacks that were last applied from another file, which no longer declares them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inherited: Vec<String>,
     /// These are replaced even if nothing changed.
     pub replace: Vec<String>,
     /// These are no longer declared, and their objects are deleted before any other is written.

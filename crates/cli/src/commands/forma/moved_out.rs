@@ -1,7 +1,9 @@
 //! Finds the resources that a destroyed forma has dropped, and that another of the project's formae declares now. The destroy
-//! leaves them, since the next apply of that forma moves them.
+//! leaves them, since the next apply of that forma moves them. Also finds the stacks that have moved out of another file.
 
 use super::lookups;
+use super::options::has_given_up;
+use crate::commands::applied_outputs;
 use crate::args::FormaDestroy;
 use crate::commands::answer::send_request;
 use crate::commands::known_project::stacks_of;
@@ -12,7 +14,7 @@ use formwork_api::view::{Change, FormaResult, decode};
 use formwork_api::{FormaCommand, FormaCommandKind, FormaMode, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::error::AllError;
 use formwork_client::forma::all::{self, AllInput};
-use formwork_client::forma::request;
+use formwork_client::forma::{EarlierFile, request};
 use formwork_client::project::id::Source;
 use formwork_core_model::MODULE_TYPE;
 use formwork_forma::{Forma, Resource, wire};
@@ -93,6 +95,24 @@ pub(super) async fn find(
         }
     }
     Ok(kept)
+}
+
+/// The stacks of a forma whose earlier file has given them up. The server asks for that only if a plan deletes something.
+pub(super) async fn inherited_stacks(
+    session: &Session,
+    arguments: &FormaDestroy,
+    forma: &Forma,
+) -> Result<Vec<String>, CommandError> {
+    let own = arguments.forma.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
+    let declared = stacks_of(forma);
+    let mut applied = applied_outputs::of_all(session, arguments.project_id.as_deref()).await;
+    applied.retain(|applied| declared.contains(applied.stack.as_str()));
+    let inherited = applied.into_iter().filter_map(|StackOutputs { stack, source_file, .. }| {
+        let new_file = forma.part_of(&stack).map(|part| &part.source).or(own.as_ref())?.clone();
+        let earlier = EarlierFile { stack, file: source_file?, new_file };
+        (earlier.file != earlier.new_file && has_given_up(&earlier, &arguments.forma)).then_some(earlier.stack)
+    });
+    Ok(inherited.collect())
 }
 
 /// Plans the apply of the listed formae against the state alone.

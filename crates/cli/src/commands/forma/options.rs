@@ -63,18 +63,21 @@ impl<'a> RequestSource<'a> {
         let (CommandError::Refused { error, .. }, Some(given)) = (error, self.given) else { return false };
         let listed = error.body.meta.as_ref().and_then(|meta| meta.get("earlier_files"));
         let earlier: Vec<EarlierFile> = listed.and_then(|listed| decode(listed).ok()).unwrap_or_default();
-        let context = context();
-        let of_project = context.project().ok().flatten().map(Project::path);
-        let Some(file) = given.file.as_deref().or(of_project) else { return false };
-        let input = FormaInput {
-            file,
-            var_files: &given.var_files.paths,
-            properties: &given.property,
-            command: "apply",
-            mode: "reconcile",
-        };
-        !earlier.is_empty()
-            && earlier.iter().all(|earlier| earlier.has_given_up_stack(&context, &input))
-            && !self.has_moved.replace(true)
+        !earlier.is_empty() && earlier.iter().all(|earlier| has_given_up(earlier, given)) && !self.has_moved.replace(true)
     }
+}
+
+/// Whether an earlier file no longer declares its stack, with the variables of this command.
+pub(super) fn has_given_up(earlier: &EarlierFile, given: &MaybeForma) -> bool {
+    let context = context();
+    let of_project = context.project().ok().flatten().map(Project::path);
+    let Some(file) = given.file.as_deref().or(of_project) else { return false };
+    let input = FormaInput {
+        file,
+        var_files: &given.var_files.paths,
+        properties: &given.property,
+        command: "apply",
+        mode: "reconcile",
+    };
+    earlier.has_given_up_stack(&context, &input)
 }

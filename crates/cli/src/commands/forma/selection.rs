@@ -29,6 +29,7 @@ pub(super) fn from_arguments(arguments: &FormaApply) -> Result<Selection, Comman
         update_adopted: arguments.update_adopted,
         readdress: arguments.readdress.clone(),
         adopt: Vec::new(),
+        inherited: Vec::new(),
         keep_drift: arguments.keeps_drift().unwrap_or(keeps_by_default),
     })
 }

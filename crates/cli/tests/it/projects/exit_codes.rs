@@ -54,6 +54,8 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     home.write("site/a.pkl", forma(&out, "relabelled", "1"));
     says(&home, "destroy a.pkl --yes", 1, "destroy: incomplete");
     fs::remove_file(site.join("a.pkl")).expect("removed");
+    home.write("site/renamed.pkl", forma(&out, "a", "1"));
+    says(&home, "destroy renamed.pkl --yes", 1, "destroy: incomplete");
     home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["b.pkl"]}"#);
     says(&home, "destroy --all --yes", 1, "destroy: incomplete");
     assert!(out.join("extra").exists());

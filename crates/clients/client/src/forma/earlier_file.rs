@@ -9,9 +9,12 @@ use formwork_forma::Forma;
 /// The file that last declared a stack's resources, as the server names it when it refuses the deletes of another file.
 #[derive(serde::Deserialize)]
 pub struct EarlierFile {
-    stack: String,
-    file: String,
-    new_file: String,
+    /// The stack's label.
+    pub stack: String,
+    /// The earlier file.
+    pub file: String,
+    /// The file that declares the stack now.
+    pub new_file: String,
 }
 
 impl EarlierFile {

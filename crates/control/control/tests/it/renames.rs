@@ -221,6 +221,12 @@ async fn a_destroy_is_incomplete_if_it_leaves_what_a_renamed_file_has_dropped() 
     options.source.has_moved = true;
     let renamed = ApplyForma { options, ..with_variables(&world, in_stack("old", None, 2), &[]) };
     assert!(destroy(&world, renamed).await.contains(&ErrorCode::DestroyIncomplete));
+
+    // A repetition deletes nothing, so no refusal makes the client look at the earlier file.
+    let mut document = in_stack("old", None, 2);
+    document["Selection"] = json!({ "Inherited": ["old"] });
+    let repeated = ApplyForma { options: from_file("site.pkl"), ..with_variables(&world, document, &[]) };
+    assert!(destroy(&world, repeated).await.contains(&ErrorCode::DestroyIncomplete));
     assert_eq!(world.provider.names(), ["a2"]);
 }
 
