@@ -14,7 +14,7 @@ use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
 use crate::planning::targets::check_destroyed_targets;
 use crate::records::effects::{PolicyEdits, confine_policy_run, cover_expiry, cover_policies};
-use crate::records::misspelt_stacks::{QueryUse, check_named_stacks};
+use crate::records::misspelt_stacks::{QueryUse, check_named_stacks, hidden_names};
 use crate::records::reaped::reaped_targets;
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
 use crate::records::stacks::policies::policy_deletions;
@@ -417,7 +417,12 @@ impl Formae {
         let DestroySet { to_delete, selected, dependents } =
             DestroySet::from_request(request, &stacks, &all, &applied)?;
         let empty = empty_stacks::selected(request, &stacks, &all)?;
-        if to_delete.is_empty() {
+        let query = match request.what.row_filter()? {
+            RowFilter::Found(query) => query,
+            _ => Query::default(),
+        };
+        let hidden = hidden_names(principal, project, &query);
+        if to_delete.is_empty() && hidden.is_empty() {
             check_project_known(&*self.services.reader, principal, project).await?;
         }
         // A preview shows the dependents instead of failing on them.
@@ -427,18 +432,10 @@ impl Formae {
         let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-        named.extend(empty.iter().cloned());
+        named.extend(empty.iter().cloned().chain(hidden));
         let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
         caller.authorise(target_deletions(&all, going)).await?;
-        if let DestroySelector::Found(text) = &request.what {
-            check_named_stacks(
-                &self.services,
-                project,
-                &Query::parse(text, &DESTROYABLE)?,
-                QueryUse::Destroy,
-            )
-            .await?;
-        }
+        check_named_stacks(&self.services, project, &query, QueryUse::Destroy).await?;
         let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
         if let DestroySelector::Declared(forma) = &request.what {
             warnings.extend(check_destroyed_targets(&self.services, forma, origin, &all, &selected)?);

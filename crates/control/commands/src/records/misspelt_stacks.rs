@@ -4,7 +4,7 @@
 use super::stacks::{known_stack, visible_stacks};
 use formwork_access::authorise;
 use formwork_access::operations::{is_of_formae, may_know};
-use formwork_access::stacks::{LIST, PLAN, stack_request};
+use formwork_access::stacks::{APPLY, DESTROY, LIST, PLAN, stack_request};
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, OperationKind, OperationRecord, OperationStatus, ProjectId, Suggest,
 };
@@ -59,6 +59,14 @@ pub async fn check_named_stacks(
         }
     }
     Ok(())
+}
+
+/// The names in a query under which the caller may see no stack. A destroy is refused for them whether or not they exist.
+pub(crate) fn hidden_names(principal: &Principal, project: &ProjectId, query: &Query) -> Vec<String> {
+    let is_seen = |label: &str| {
+        [LIST, PLAN, APPLY, DESTROY].iter().any(|action| authorise::may(principal, &stack_request(action, project, label)))
+    };
+    query.literals("stack").filter(|label| !label.starts_with('$') && !is_seen(label)).map(str::to_owned).collect()
 }
 
 /// The labels of the stacks in a request.

@@ -324,3 +324,21 @@ async fn a_sync_takes_a_stack_that_the_caller_may_not_see_for_a_missing_one() {
         assert_eq!(synced.map(drop).map_err(|error| error.code), Err(ErrorCode::ResourceNotFound), "{label}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_answers_alike_for_a_hidden_and_a_missing_stack() {
+    let world = three_applied().await;
+    let own = json!({ "effect": "Allow", "action": ["stacks:*"], "resource": ["srn:*:stack:dev-*"] });
+    let caller = world.caller("dev", &[own]);
+    for query in ["stack:NAME", "stack:NAME label:none", "stack:dev-* -stack:NAME"] {
+        let mut answers = Vec::new();
+        for label in ["old", "odl"] {
+            let what = DestroySelector::Found(query.replace("NAME", label));
+            let request = DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
+            let error = world.control.formae.destroy(&caller, &request).await.map(drop).unwrap_err();
+            answers.push((error.code, error.message.replace(label, "NAME")));
+        }
+        assert_eq!(answers[0], answers[1], "{query}");
+        assert_eq!(answers[0].0, ErrorCode::Forbidden, "{query}");
+    }
+}
