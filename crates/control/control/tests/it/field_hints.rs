@@ -313,7 +313,7 @@ async fn create_answering(world: &World, declared: Json, answer: &Json, reads: &
     let operation = world.control.formae.apply(&world.admin, request).await.unwrap().operation.unwrap();
     world.succeeds(&operation).await;
     let record = world.control.operations.record(&world.admin, &operation).await.unwrap();
-    record.failure.map(|failure| failure.message)
+    record.failure.map(|failure| format!("{}: {}", failure.code, failure.message))
 }
 
 /// The warnings of an apply about dropped values.
@@ -330,6 +330,7 @@ async fn a_dropped_value_is_reported_until_it_is_ignored_and_its_object_stays() 
     let bare = json!({ "name": "box", "zone": "a" });
 
     let failure = create_answering(&world, declared.clone(), &bare, &[&bare, &bare]).await.unwrap();
+    assert!(failure.starts_with("value-dropped: "), "{failure}");
     assert!(failure.contains("`box` lacks the declared `tags`"), "{failure}");
     *world.cloud().objects.values_mut().next().unwrap() = bare;
     assert_eq!(dropped_warnings(&world, declared.clone()).await, 1);
@@ -337,6 +338,19 @@ async fn a_dropped_value_is_reported_until_it_is_ignored_and_its_object_stays() 
     declared["Resources"][0]["IgnoreChanges"] = json!(["tags"]);
     assert_eq!(dropped_warnings(&world, declared).await, 0);
     assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_nested_value_that_the_plugin_lists_as_dropped_is_reported_until_it_is_ignored() {
+    let world = world().await;
+    let mut declared = forma(json!({ "tags": ["a", "b"] }));
+    let answer = json!({ "name": "box", "zone": "a", "tags": ["a", "b"], "$dropped": ["/tags/1"] });
+    let failure = create_answering(&world, declared.clone(), &answer, &[]).await.unwrap();
+    assert!(failure.contains("`box` lacks the declared `tags[1]`"), "{failure}");
+    assert_eq!(dropped_warnings(&world, declared.clone()).await, 1);
+
+    declared["Resources"][0]["IgnoreChanges"] = json!(["tags"]);
+    assert_eq!(dropped_warnings(&world, declared).await, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,12 +1,13 @@
 //! Declared values that a plugin accepts, and that its object then lacks.
 //!
-//! Only a whole property that is missing counts. A value that comes back in another form may only be respelt.
+//! Only a whole property that is missing counts. A value that comes back in another form may only be respelt. The K8S plugin,
+//! which knows its spellings, lists nested fields itself.
 
 use super::IgnoredChanges;
 use super::additive::property_of;
 use super::omitted::has_value;
 use super::rule::is_private;
-use formwork_core_model::{Json, Object, Path, Schema, Step, Stored};
+use formwork_core_model::{Json, Object, Path, Schema, Segment, Step, Stored};
 use std::sync::Arc;
 
 /// The properties that were sent and that a response lacks, apart from those that are empty or that reads may leave out.
@@ -31,15 +32,22 @@ fn has_secret(value: &Stored) -> bool {
 /// The message for the [dropped](Object::dropped) properties that a step declares and does not ignore, if there are any.
 pub fn dropped_message(step: &Step, object: &Object) -> Option<String> {
     let ignored = || IgnoredChanges::from_metadata(&step.metadata).map(|own| own.paths_in(&object.sent));
-    let is_wanted = |name: &&str| {
-        let path = Path::of([*name]);
-        step.after.as_ref().is_none_or(|after| after.at(&path).is_some())
-            && !ignored().is_some_and(|paths| paths.contains(&path))
+    let is_wanted = |path: &Path| {
+        step.after.as_ref().is_none_or(|after| after.at(path).is_some())
+            && !ignored().is_some_and(|paths| paths.iter().any(|outer| outer.contains(path)))
     };
-    let names: Vec<&str> = object.dropped.iter().map(|name| &**name).filter(is_wanted).collect();
+    let paths = object.dropped.iter().map(|name| path_of(name)).filter(is_wanted);
+    let names: Vec<String> = paths.map(|path| path.to_string()).collect();
     let names = Some(names.join("`, `")).filter(|names| !names.is_empty())?;
     Some(format!(
         "The plugin reported success, but `{}` lacks the declared `{names}`. Remove that, or add it to `ignoreChanges`.",
         step.label
     ))
+}
+
+/// The path of a dropped value, which is given as a property's name or as a JSON pointer.
+fn path_of(name: &str) -> Path {
+    let Some(pointer) = name.strip_prefix('/') else { return Path::of([name]) };
+    let key = |text: &str| Segment::Key(text.replace("~1", "/").replace("~0", "~").into());
+    pointer.split('/').map(|text| text.parse().map_or_else(|_| key(text), Segment::Index)).collect()
 }
