@@ -232,17 +232,6 @@ impl CommandError {
         }
     }
 
-    /// Marks an outdated plan as one of several formae, so that the hint plans those again.
-    pub(crate) fn of_all_formae(mut self) -> Self {
-        if let Self::Refused { error, .. } = &mut self
-            && error.body.code == formwork_core_model::ErrorCode::PlanOutdated.as_str()
-            && let Some(meta) = error.body.meta.get_or_insert_with(|| serde_json::json!({})).as_object_mut()
-        {
-            meta.insert(OF_ALL_FORMAE.to_owned(), true.into());
-        }
-        self
-    }
-
     /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<String> {
         match self {
@@ -320,9 +309,6 @@ const WAIT_FOR_LOCK: &str = "to wait for it, pass `--lock-timeout DURATION`";
 /// The member of a refusal's `meta` in which the CLI itself offers `drift --absorb`.
 pub(crate) const ABSORB_OFFER: &str = "absorb_offer";
 
-/// The member of a refusal's `meta` in which the CLI itself notes that the plan was one of several formae.
-const OF_ALL_FORMAE: &str = "all_formae";
-
 /// The hint for an error response to a command on a forma, where it differs from [`response_hint`].
 fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
@@ -334,11 +320,8 @@ fn forma_hint(error: &ApiError) -> Option<String> {
         ("DRIFTED" | "VALIDATION_FAILED", _) => {
             error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned)
         }
-        ("PLAN_OUTDATED", _) => {
-            let is_of_all = error.body.meta.as_ref().is_some_and(|meta| meta[OF_ALL_FORMAE] == true);
-            let flag = if is_of_all { " --all" } else { "" };
-            Some(format!("to see the current plan, run `formwork plan{flag}`"))
-        }
+        // A saved plan has neither the file's path from here nor the variables.
+        ("PLAN_OUTDATED", _) => Some("to see the current plan, repeat the command that made this one".to_owned()),
         _ => None,
     }
 }

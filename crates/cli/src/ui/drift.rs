@@ -29,13 +29,13 @@ pub(crate) enum Values {
     Diff,
 }
 
-/// Prints a report.
-pub(crate) fn print(found: &DriftReport, values: Values) {
-    super::write(format_args!("{}", render(found, values, Styles::new())));
+/// Prints a report. `apply` is the command that applies the checked source, if one was given.
+pub(crate) fn print(found: &DriftReport, values: Values, apply: Option<&str>) {
+    super::write(format_args!("{}", render(found, values, apply, Styles::new())));
 }
 
 /// A report on a project, or on one stack or formation.
-fn render(found: &DriftReport, values: Values, style: Styles) -> String {
+fn render(found: &DriftReport, values: Values, apply: Option<&str>, style: Styles) -> String {
     let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
     for stack in stacks {
@@ -51,7 +51,7 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
             let names: Vec<_> = stack.stack.iter().chain(&stack.formation_id).map(String::as_str).collect();
             let _ = writeln!(text, "{}", clean(&names.join("   ")).style(style.strong));
         }
-        text.push_str(&behind(stack, style));
+        text.push_str(&behind(stack, apply, style));
         text.push_str(&listed(&stack.resources, values, style));
         if !stack.computed.is_empty() {
             let _ =
@@ -67,7 +67,7 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
 }
 
 /// A line for each upstream that a stack is behind, and the command that brings it up to date.
-fn behind(stack: &DriftReport, style: Styles) -> String {
+fn behind(stack: &DriftReport, apply: Option<&str>, style: Styles) -> String {
     let mut text = String::new();
     if stack.unapplied {
         let _ = writeln!(text, "  {} behind its source: it is not applied", "!".style(style.warning));
@@ -87,13 +87,14 @@ fn behind(stack: &DriftReport, style: Styles) -> String {
         let _ = writeln!(text, "  {} {}", "!".style(style.warning), clean(&line));
     }
     if !text.is_empty() {
-        let command = match &stack.source_file {
-            Some(file) => {
+        let command = match (apply, &stack.source_file) {
+            (Some(apply), _) => super::hint::run(apply),
+            (None, Some(file)) => {
                 let command =
                     format!("run `formwork apply {}` in its project", super::text::shell_word(file));
                 super::hint::with_profile(&command)
             }
-            None => "apply its forma".to_owned(),
+            (None, None) => "apply its forma".to_owned(),
         };
         let _ = writeln!(text, "      {}", clean(&format!("to catch up, {command}")).style(style.quiet));
     }
@@ -309,7 +310,7 @@ mod tests {
 
     fn plain(found: &Value) -> String {
         let found = formwork_api::view::decode(found).expect("a report");
-        anstream::adapter::strip_str(&render(&found, Values::Short, Styles::new())).to_string()
+        anstream::adapter::strip_str(&render(&found, Values::Short, None, Styles::new())).to_string()
     }
 
     #[test]

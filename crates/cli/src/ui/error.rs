@@ -177,7 +177,7 @@ fn print_summary(error: &ApiError) {
         say(format_args!(
             "{heading}: {}: {}",
             text::lines(&error.body.code),
-            text::lines(&error.body.message)
+            text::lines(&crate::ui::hint::with_profile(&error.body.message))
         ));
         // Scripts search the line above for the code, so a precise one gets a line of its own.
         if error.body.shown_code() != error.body.code {
@@ -274,9 +274,10 @@ pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&So
         .filter(|path| !path.is_empty())
         .map(|path| Segment::Key(path.into()))
         .collect();
+    let message = crate::ui::hint::with_profile(&detail.message);
     let mut diagnostic = match severity {
-        Severity::Error => Diagnostic::error(code, path, detail.message.clone()),
-        Severity::Warning => Diagnostic::warning(code, path, detail.message.clone()),
+        Severity::Error => Diagnostic::error(code, path, message),
+        Severity::Warning => Diagnostic::warning(code, path, message),
     };
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);

@@ -37,7 +37,14 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     let found = report(session, arguments, source.as_ref()).await?;
     print_if_piped(arguments, &found)?;
     let report: DriftReport = decode(&found)?;
-    drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
+    let apply = if arguments.all.is_given() {
+        let Drift { all, var_files, property, project_id, .. } = arguments;
+        Some(super::forma::all::apply_command(all.from.as_deref(), var_files, property, project_id.as_ref()))
+    } else {
+        source.filter(|source| source.forma().is_some()).map(|source| source.apply_command(arguments))
+    };
+    let values = if arguments.diff { drift::Values::Diff } else { drift::Values::Short };
+    drift::print(&report, values, apply.as_deref());
     // Gaps are resources or stacks that could not be checked. They take precedence in the exit code.
     let gaps = Gaps::of_drift(&report);
     gaps.report("drift check");

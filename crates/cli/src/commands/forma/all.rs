@@ -7,7 +7,7 @@ use super::waiting_charts::ChartRounds;
 use super::{
     apply_request, apply_workflow, check_no_stack_left_behind, lookups, selection, unfinished_import,
 };
-use crate::args::{FormaApply, FormaDecisions, FormaDestroy, MaybeForma};
+use crate::args::{Assignment, FormaApply, FormaDecisions, FormaDestroy, MaybeForma, VarFiles};
 use crate::commands::answer::send_request;
 use crate::commands::applied_outputs;
 use crate::commands::apply_report::ApplyReport;
@@ -95,6 +95,17 @@ pub(super) fn flag(from: Option<&Path>) -> String {
     }
 }
 
+/// The suggested command that applies the same formae.
+pub(in crate::commands) fn apply_command(
+    from: Option<&Path>,
+    files: &VarFiles,
+    properties: &[Assignment],
+    tenant: Option<&String>,
+) -> String {
+    let variables = hint::variables(files, properties);
+    format!("{} apply{}{variables}{}", hint::program(), flag(from), super::project_flag(tenant))
+}
+
 /// Evaluates the formae with the answers that their stacks were last applied with.
 pub(in crate::commands) async fn load_as_applied(
     session: &Session,
@@ -170,15 +181,9 @@ pub(super) async fn load_for_destroy(
 pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
     let mut report = ApplyReport::default();
     let exit = Box::pin(run_rounds(session, arguments, &mut report)).await;
-    let exit = exit.inspect_err(|_| report.print_stacks()).map_err(CommandError::of_all_formae)?;
+    let exit = exit.inspect_err(|_| report.print_stacks())?;
     let given = &arguments.forma;
-    let again = format!(
-        "{} apply{}{}{}",
-        hint::program(),
-        flag(given.all.from.as_deref()),
-        hint::variables(&given.var_files, &given.property),
-        super::project_flag(arguments.project_id.as_ref())
-    );
+    let again = apply_command(given.all.from.as_deref(), &given.var_files, &given.property, arguments.project_id.as_ref());
     report.conclude(exit, &arguments.output, &format!("to continue, {}", hint::run(&again)))
 }
 

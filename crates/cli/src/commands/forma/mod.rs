@@ -380,7 +380,6 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     if !arguments.simulate || arguments.detailed_exitcode {
         Box::pin(super::root::check_checkout(session, &text)).await?;
     }
-    let is_of_all = plan_file::has_parts(&text);
     let request = FormaCommand {
         plan: Some(text),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
@@ -424,7 +423,6 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         }
         // A plan that drift has outdated is shown too.
         (Ok(Exit::Drifted), Some(_)) if arguments.simulate => Ok(Exit::Done),
-        (Err(error), _) if is_of_all => Err(error.of_all_formae()),
         (outcome, _) => outcome,
     }
 }

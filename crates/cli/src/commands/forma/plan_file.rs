@@ -49,20 +49,6 @@ pub(super) fn hash(text: &str) -> Option<String> {
     serde_json::from_str::<Saved>(text).ok().map(|saved| saved.plan_hash)
 }
 
-/// Whether a plan was made with `--all`. The server reports a text that is no plan.
-pub(super) fn has_parts(text: &str) -> bool {
-    #[derive(serde::Deserialize)]
-    struct Saved {
-        composition: Composition,
-    }
-    #[derive(serde::Deserialize)]
-    struct Composition {
-        #[serde(rename = "Parts")]
-        parts: Vec<serde::de::IgnoredAny>,
-    }
-    serde_json::from_str::<Saved>(text).is_ok_and(|saved| !saved.composition.parts.is_empty())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

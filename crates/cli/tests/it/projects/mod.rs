@@ -4,6 +4,7 @@ pub(crate) mod all_formae;
 mod data_directory;
 mod environments;
 mod exit_codes;
+mod hints;
 mod init;
 pub(crate) mod named_environments;
 mod ownership;

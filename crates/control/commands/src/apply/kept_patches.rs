@@ -100,7 +100,7 @@ fn keep_omitted(
 
     let message = format!("`{}` keeps patched values that the source omits", resource.label);
     let hint = format!(
-        "`formwork drift --absorb` writes them into the source; `--force={}` leaves them and ends the drift",
+        "`formwork drift --absorb --file FILE` writes them into the source; `--force={}` leaves them and ends the drift",
         shell_word(resource.label.as_str())
     );
     Some(Diagnostic::warning(ErrorCode::DriftedDiagnostic, resource.path.clone(), message).hint(hint))

@@ -49,7 +49,7 @@ pub(super) async fn policy_warnings(
             );
             let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Stacks"]), message);
             warnings.push(warning.hint(
-                "the patch is drift until the source has it: `formwork drift --absorb` writes it there",
+                "the patch is drift until the source has it: `formwork drift --absorb --file FILE` writes it there",
             ));
         }
     }

@@ -378,7 +378,7 @@ impl FrontEndChecks for DestroyChecks<'_> {
     ) -> Result<(), ControlError> {
         if let Some((step, reason)) = unusable_types(self.catalog, context.plan).first() {
             let message = format!(
-                "Cannot delete `{}`: {reason}. Nothing was destroyed. To keep its object, remove it with `formwork state rm`.",
+                "Cannot delete `{}`: {reason}. Nothing was destroyed. To keep its object, remove it with `formwork state rm LABEL`.",
                 step.label
             );
             assessment.refuse(RefusalKind::Blocked, ControlError::validation(message));

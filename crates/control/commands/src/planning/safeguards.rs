@@ -42,7 +42,7 @@ pub(crate) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match (diagnostic.code, &diagnostic.detail) {
             (ErrorCode::ProtectedResource, None) => {
-                Some("apply it with `protect = false` first, or keep the object and run `formwork state rm`")
+                Some("apply it with `protect = false` first, or keep the object and run `formwork state rm LABEL`")
             }
             (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),
             (_, Some(DiagnosticDetail::MismatchedImport)) => {

@@ -111,7 +111,7 @@ pub(crate) fn check_no_loss_by_sight(forma: &Forma, plan: &Plan, rows: &[Row]) -
                     .refined(ErrorCode::LookupFailed)
                     .hint(
                         "first move it to the source's stack with `formwork state mv`, and allow the caller \
-                         `stacks:ListStacks` on that stack. To leave it unmanaged, run `formwork state rm`",
+                         `stacks:ListStacks` on that stack. To leave it unmanaged, run `formwork state rm LABEL`",
                     );
                 return Err(ControlError::validation("Nothing was changed.").with_diagnostics([error]));
             }

@@ -132,7 +132,7 @@ impl<'a> Upstreams<'a> {
             for name in looked_up_names(lookup, present) {
                 let now = present.get(name);
                 if let Some(used) = used_value(lookup, name).filter(|used| !used.is_same(now)) {
-                    let is_uncertain = used.is_unknown() || now.is_unknown();
+                    let is_uncertain = used.is_unknown() || now.is_unknown() || present.is_dangling(name);
                     let upstream = (Some(lookup.name.clone()), is_formation, is_uncertain);
                     changed.entry(upstream).or_default().insert(name.to_owned());
                 }

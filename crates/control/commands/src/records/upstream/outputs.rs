@@ -207,6 +207,11 @@ impl PresentOutputs {
         self.values.get(name).unwrap_or(&self.rest)
     }
 
+    /// Whether an output is declared, and refers to something that does not exist. A lookup fails until it does.
+    pub(super) fn is_dangling(&self, name: &str) -> bool {
+        matches!(self.values.get(name), Some(OutputValue::Absent))
+    }
+
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.values.keys().map(String::as_str)
     }

@@ -340,7 +340,7 @@ impl Restorer {
                 .iter()
                 .all(|step| step.action == Action::NoOp || succeeded.contains(&step.id))
             {
-                "every step had succeeded when the apply stopped, so all of its changes are live; to undo them, use `formwork rollback`"
+                "every step had succeeded when the apply stopped, so all of its changes are live; to undo them, use `formwork rollback --to ID`"
             } else {
                 "every step but the final deletes has succeeded; the next apply repeats those"
             };

@@ -128,7 +128,7 @@ impl ModuleCall<'_> {
         let is_kept = |address: &&str| resources.contains(&without_keys(address).as_str());
         let names = listed(self.all.iter().copied().filter(is_kept))?;
         let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
-                    `formwork state rm`";
+                    `formwork state rm LABEL`";
         Some(self.error(
             &format!("would be deleted, but its module sets `prevent_destroy` on {names}"),
             hint.to_owned(),
