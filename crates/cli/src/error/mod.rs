@@ -321,7 +321,9 @@ fn forma_hint(error: &ApiError) -> Option<String> {
             error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned)
         }
         // A saved plan has neither the file's path from here nor the variables.
-        ("PLAN_OUTDATED", _) => Some("to see the current plan, repeat the command that made this one".to_owned()),
+        ("PLAN_OUTDATED", _) => {
+            Some("to see the current plan, repeat the command that made this one".to_owned())
+        }
         _ => None,
     }
 }

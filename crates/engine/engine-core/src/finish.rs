@@ -136,7 +136,8 @@ fn with_dropped_values(progress: &Progress, leaks: Option<Failure>) -> Option<Fa
     if messages.is_empty() {
         return leaks;
     }
-    let mut failure = leaks.unwrap_or_else(|| Failure::new(ErrorCode::ValueDropped, "The deploy is incomplete."));
+    let mut failure =
+        leaks.unwrap_or_else(|| Failure::new(ErrorCode::ValueDropped, "The deploy is incomplete."));
     failure.meta.get_or_insert_with(|| json!({}))["dropped_values"] = json!(steps);
     failure.message = format!("{} {}", failure.message, Vec::from_iter(messages).join(" "));
     Some(failure)

@@ -245,15 +245,20 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
 /// The pointers to the dropped fields that fail the command. Feature gates concern `spec`; elsewhere the server only tidies
 /// up. A chart often sets fields for newer clusters, which Helm accepts.
 fn dropped_settings(identity: &Identity, declared: &Json, answer: &Json) -> Vec<String> {
-    if declared["metadata"]["annotations"].get("meta.helm.sh/release-name").is_some() {
+    if declared["metadata"]["labels"]["app.kubernetes.io/managed-by"] == "Helm" {
         return Vec::new();
     }
     // The server clears these where they have no meaning.
     let is_cleared = |pointer: &str| {
-        identity.kind == "Service" && ["/spec/sessionAffinityConfig", "/spec/internalTrafficPolicy"].contains(&pointer)
+        identity.kind == "Service"
+            && ["/spec/sessionAffinityConfig", "/spec/internalTrafficPolicy"].contains(&pointer)
     };
     let fields = dropped_fields(declared, answer);
-    fields.iter().map(Path::pointer).filter(|pointer| pointer.starts_with("/spec/") && !is_cleared(pointer)).collect()
+    fields
+        .iter()
+        .map(Path::pointer)
+        .filter(|pointer| pointer.starts_with("/spec/") && !is_cleared(pointer))
+        .collect()
 }
 
 /// Describes the problem of one of a workload's pods. The workload's own status only counts them.

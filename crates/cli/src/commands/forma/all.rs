@@ -183,7 +183,12 @@ pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     let exit = Box::pin(run_rounds(session, arguments, &mut report)).await;
     let exit = exit.inspect_err(|_| report.print_stacks())?;
     let given = &arguments.forma;
-    let again = apply_command(given.all.from.as_deref(), &given.var_files, &given.property, arguments.project_id.as_ref());
+    let again = apply_command(
+        given.all.from.as_deref(),
+        &given.var_files,
+        &given.property,
+        arguments.project_id.as_ref(),
+    );
     report.conclude(exit, &arguments.output, &format!("to continue, {}", hint::run(&again)))
 }
 

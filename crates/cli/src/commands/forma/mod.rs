@@ -476,7 +476,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             known = known_project::check(session, &known_project::stacks_of(&forma), project_id).await;
             if arguments.only.is_empty() {
                 forma.selection.exclude = Box::pin(moved_out::find(session, arguments, &forma)).await?;
-                forma.selection.inherited = Box::pin(moved_out::inherited_stacks(session, arguments, &forma)).await?;
+                forma.selection.inherited =
+                    Box::pin(moved_out::inherited_stacks(session, arguments, &forma)).await?;
             } else {
                 forma.selection.only.clone_from(&arguments.only);
                 forma.selection.destroy = true;

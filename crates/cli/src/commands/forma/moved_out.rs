@@ -3,9 +3,9 @@
 
 use super::lookups;
 use super::options::has_given_up;
-use crate::commands::applied_outputs;
 use crate::args::FormaDestroy;
 use crate::commands::answer::send_request;
+use crate::commands::applied_outputs;
 use crate::commands::known_project::stacks_of;
 use crate::context::context;
 use crate::error::CommandError;
@@ -16,8 +16,8 @@ use formwork_client::error::AllError;
 use formwork_client::forma::all::{self, AllInput};
 use formwork_client::forma::{EarlierFile, request};
 use formwork_client::project::id::Source;
-use formwork_core_model::MODULE_TYPE;
 use formwork_forma::{Forma, Resource, wire};
+use formwork_model::MODULE_TYPE;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -103,20 +103,26 @@ pub(super) async fn inherited_stacks(
     arguments: &FormaDestroy,
     forma: &Forma,
 ) -> Result<Vec<String>, CommandError> {
-    let own = arguments.forma.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
+    let own =
+        arguments.forma.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
     let declared = stacks_of(forma);
     let mut applied = applied_outputs::of_all(session, arguments.project_id.as_deref()).await;
     applied.retain(|applied| declared.contains(applied.stack.as_str()));
     let inherited = applied.into_iter().filter_map(|StackOutputs { stack, source_file, .. }| {
         let new_file = forma.part_of(&stack).map(|part| &part.source).or(own.as_ref())?.clone();
         let earlier = EarlierFile { stack, file: source_file?, new_file };
-        (earlier.file != earlier.new_file && has_given_up(&earlier, &arguments.forma)).then_some(earlier.stack)
+        (earlier.file != earlier.new_file && has_given_up(&earlier, &arguments.forma))
+            .then_some(earlier.stack)
     });
     Ok(inherited.collect())
 }
 
 /// Plans the apply of the listed formae against the state alone.
-async fn plan_apply(session: &Session, whole: &Forma, tenant: Option<&str>) -> Result<FormaResult, CommandError> {
+async fn plan_apply(
+    session: &Session,
+    whole: &Forma,
+    tenant: Option<&str>,
+) -> Result<FormaResult, CommandError> {
     let document = wire::write(whole);
     session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&document))?;
     #[cfg(feature = "terraform")]
@@ -125,7 +131,9 @@ async fn plan_apply(session: &Session, whole: &Forma, tenant: Option<&str>) -> R
     let query = session.in_environment(&[("refresh", "none"), ("source_project", &project)]);
     let apply = request(FormaCommandKind::Apply, tenant);
     let body = json!(FormaCommand { forma: Some(document), mode: Some(FormaMode::Reconcile), ..apply });
-    Ok(decode(&send_request(session, HttpMethod::Post, "/commands", &query, Some(&body), &Arc::default()).await?)?)
+    Ok(decode(
+        &send_request(session, HttpMethod::Post, "/commands", &query, Some(&body), &Arc::default()).await?,
+    )?)
 }
 
 fn moves(change: &Change, entry: &StateEntry) -> bool {

@@ -63,7 +63,9 @@ impl<'a> RequestSource<'a> {
         let (CommandError::Refused { error, .. }, Some(given)) = (error, self.given) else { return false };
         let listed = error.body.meta.as_ref().and_then(|meta| meta.get("earlier_files"));
         let earlier: Vec<EarlierFile> = listed.and_then(|listed| decode(listed).ok()).unwrap_or_default();
-        !earlier.is_empty() && earlier.iter().all(|earlier| has_given_up(earlier, given)) && !self.has_moved.replace(true)
+        !earlier.is_empty()
+            && earlier.iter().all(|earlier| has_given_up(earlier, given))
+            && !self.has_moved.replace(true)
     }
 }
 

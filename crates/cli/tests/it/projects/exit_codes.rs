@@ -39,7 +39,12 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     says(&home, "destroy a.pkl --yes", 0, "does not declare: `extra`");
     // Only an apply would show whose object a resource of another type has.
     let link = r#"new fs.Symlink { label = "link"; path = "extra"; pointsTo = "b" }"#;
-    home.write("site/b.pkl", forma(&out, "b", "1").replace("\n  file\n", &format!("\n  {link}\n")).replace("; sum = file.res.sha256", ""));
+    home.write(
+        "site/b.pkl",
+        forma(&out, "b", "1")
+            .replace("\n  file\n", &format!("\n  {link}\n"))
+            .replace("; sum = file.res.sha256", ""),
+    );
     says(&home, "destroy a.pkl --yes", 1, "does not declare: `extra`");
     // An applied resource is edited to point at it.
     home.write("site/b.pkl", forma(&out, "b", "1"));
@@ -69,5 +74,6 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     says(&home, "destroy a.pkl --yes", 1, UNSEEN);
     fs::remove_file(site.join("formwork.json")).expect("removed");
     run(&home, "destroy a.pkl --yes").ok();
-    says(&home, "destroy b.pkl --yes", 1, UNSEEN);
+    home.write("site/c.pkl", forma(&out, "c", "1"));
+    says(&home, "destroy c.pkl --yes", 1, UNSEEN);
 }

@@ -26,9 +26,11 @@ fn paste(home: &Home, commands: &[String]) {
 
 #[test]
 fn suggested_commands_succeed() {
-    let home = project(r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl"], "environments": {"dev": {}, "prod": {}}}"#);
+    let home =
+        project(r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl"], "environments": {"dev": {}, "prod": {}}}"#);
     let out = home.path().join("site/out");
-    let upstream = |path: &str| forma(&out, "a", path).replace(r#"path = "a""#, &format!(r#"path = "{path}""#));
+    let upstream =
+        |path: &str| forma(&out, "a", path).replace(r#"path = "a""#, &format!(r#"path = "{path}""#));
     home.write("site/a.pkl", upstream("a"));
     home.write("site/b.pkl", forma(&out, "b", &output("a", "sum")));
     run(&home, "--environment dev apply --all --yes").ok();

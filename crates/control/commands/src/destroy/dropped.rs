@@ -37,7 +37,8 @@ impl AppliedRows {
             let label = doc.label.as_str();
             let origin = run.origin.of_stack(forma, label);
             // The client has judged the file of the last apply, which may have held only policies.
-            let is_inherited = forma.selection.inherited.contains(&doc.label) && doc.resources_file == doc.source_file;
+            let is_inherited =
+                forma.selection.inherited.contains(&doc.label) && doc.resources_file == doc.source_file;
             let is_renamed = (is_inherited || origin.is_successor(doc)) && with_resources.contains(label);
             if !is_renamed && !origin.has_declared_resources(doc) {
                 continue;

@@ -41,9 +41,9 @@ pub(crate) fn add_pending(forma: Option<&Forma>, records: &[StackRecord], all: &
 pub(crate) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match (diagnostic.code, &diagnostic.detail) {
-            (ErrorCode::ProtectedResource, None) => {
-                Some("apply it with `protect = false` first, or keep the object and run `formwork state rm LABEL`")
-            }
+            (ErrorCode::ProtectedResource, None) => Some(
+                "apply it with `protect = false` first, or keep the object and run `formwork state rm LABEL`",
+            ),
             (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),
             (_, Some(DiagnosticDetail::MismatchedImport)) => {
                 Some("declare the object's current values, or remove `importId`")

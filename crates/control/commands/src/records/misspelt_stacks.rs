@@ -64,9 +64,16 @@ pub async fn check_named_stacks(
 /// The names in a query under which the caller may see no stack. A destroy is refused for them whether or not they exist.
 pub(crate) fn hidden_names(principal: &Principal, project: &ProjectId, query: &Query) -> Vec<String> {
     let is_seen = |label: &str| {
-        [LIST, PLAN, APPLY, DESTROY].iter().any(|action| authorise::may(principal, &stack_request(action, project, label)))
+        [LIST, PLAN, APPLY, DESTROY]
+            .iter()
+            .any(|action| authorise::may(principal, &stack_request(action, project, label)))
     };
-    query.literals("stack").filter(|label| !label.starts_with('$') && !is_seen(label)).map(str::to_owned).collect()
+    query
+        .literals("stack")
+        .into_iter()
+        .filter(|label| !label.starts_with('$') && !is_seen(label))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The labels of the stacks in a request.

@@ -334,7 +334,8 @@ async fn a_destroy_answers_alike_for_a_hidden_and_a_missing_stack() {
         let mut answers = Vec::new();
         for label in ["old", "odl"] {
             let what = DestroySelector::Found(query.replace("NAME", label));
-            let request = DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
+            let request =
+                DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
             let error = world.control.formae.destroy(&caller, &request).await.map(drop).unwrap_err();
             answers.push((error.code, error.message.replace(label, "NAME")));
         }

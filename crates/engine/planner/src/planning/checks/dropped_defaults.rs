@@ -44,7 +44,8 @@ impl Checks<'_, '_> {
             let message =
                 format!("`{}.{path}` is no longer declared, but its live value stays", resource.label);
             let warning = Diagnostic::warning(ErrorCode::MissingProperty, resource.path.clone(), message);
-            let hint = "to reset it, declare the value that it should have, or run `formwork rollback --to ID`";
+            let hint =
+                "to reset it, declare the value that it should have, or run `formwork rollback --to ID`";
             self.found.push(warning.at(declaration_place(self.index, resource)).hint(hint));
         }
         if decision == ChangeDecision::NoOp && !dropped.is_empty() {
