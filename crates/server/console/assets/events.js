@@ -1,6 +1,6 @@
 // The events of an operation, followed across lost connections and restarts of the server.
 
-import { apiUrl, get, route } from "./api.js";
+import { apiUrl, get, ifVisible, route } from "./api.js";
 
 /** @import { OperationEvent } from "./types.js" */
 
@@ -11,7 +11,7 @@ const RETRY_MILLISECONDS = 1000;
  * @param {string} id @param {AbortSignal} signal @param {() => void} onChange
  */
 export function follow(id, signal, onChange) {
-  const stream = { events: /** @type {OperationEvent[]} */ ([]), isLost: false, hasEnded: false };
+  const stream = { events: /** @type {OperationEvent[]} */ ([]), isLost: false, isHidden: false, hasEnded: false };
   const last = () => stream.events.at(-1)?.sequence ?? 0;
   /** @type {EventSource | undefined} */
   let source;
@@ -36,7 +36,10 @@ export function follow(id, signal, onChange) {
     // The browser gives up for good on an error status, such as a proxy's 502, so this reconnects by itself.
     source.addEventListener("error", () => {
       // A stream does not tell its status. If the login has ended, this request leads to the sign-in page.
-      if (source?.readyState === EventSource.CLOSED) get("whoami").catch(() => {});
+      if (source?.readyState === EventSource.CLOSED) {
+        const asked = ifVisible(get(route`operations/${id}/events`, { limit: 1 }));
+        asked.then((page) => (stream.isHidden = !page)).catch(() => {});
+      }
       source?.close();
       stream.isLost = true;
       onChange();

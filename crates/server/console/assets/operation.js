@@ -115,6 +115,9 @@ const updateRow = (update) => [
     : none,
 ];
 
+/** A root or module call counts through its objects, which follow it, unless it has failed. @param {Update[]} updates */
+const countedUpdates = (updates) => updates.filter((it, at) => it.Address || !updates[at + 1]?.Address || it.State === "Failed");
+
 /** @param {Update[]} updates */
 function resourcesView(updates) {
   if (updates.length === 0) return empty("This operation changes no resources");
@@ -202,14 +205,18 @@ export async function progressScreen(visit) {
     const tab = param("show") === "events" ? "events" : "progress";
     if (tab === "events") stream ??= follow(visit.id, visit.signal, onChange);
     const updates = command.ResourceUpdates ?? [];
-    const done = updates.filter((it) => it.State === "Success").length;
-    const isLost = stream?.isLost || hasFailed;
+    const counted = countedUpdates(updates);
+    const done = counted.filter((it) => it.State === "Success").length;
+    // Whoever sees only some of its stacks gets no events. Each attempt still refreshes the resources.
+    const isLost = (stream?.isLost && !stream.isHidden) || hasFailed;
+    const events = () =>
+      stream?.isHidden ? empty("The events are not available", "They need the permission to list all of its stacks.") : eventsView(stream?.events ?? []);
     const body = html`
       ${action.failure()}
       <div role="status">${isLost ? notice("orange", "Reconnecting to the server", "This page continues where it stopped.") : nothing}</div>
-      <label class="card padded progress">${number(done)} of ${number(updates.length)} resources done<progress max=${updates.length || 1} value=${done}></progress></label>
-      ${tab === "events" ? eventsView(stream?.events ?? []) : resourcesView(updates)}`;
-    const canCancel = isRunning(command) && command.State !== "Canceling";
+      <label class="card padded progress">${number(done)} of ${number(counted.length)} resources done<progress max=${counted.length || 1} value=${done}></progress></label>
+      ${tab === "events" ? events() : resourcesView(updates)}`;
+    const canCancel = isRunning(command) && command.State !== "Canceling" && !stream?.isHidden;
     return frame(
       command,
       tab,
