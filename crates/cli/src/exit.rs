@@ -1,7 +1,6 @@
 //! Exit codes, and the output of usage errors.
 
-use formwork_api::ErrorDetail;
-use formwork_core_model::{ErrorCode, Failure};
+use formwork_core_model::ErrorCode;
 use std::process::ExitCode;
 
 /// How a command ends (cli reference, "Exit codes").
@@ -68,11 +67,6 @@ impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
         Self::from(exit.number(crate::args::called_as_soat()))
     }
-}
-
-/// Whether the error of a successful operation fails its command.
-pub(crate) fn fails_command(error: &ErrorDetail) -> bool {
-    Failure::fails_command(&error.code, error.meta.as_ref())
 }
 
 /// Prints a usage error or a help text, and returns its exit code.

@@ -70,17 +70,12 @@ pub(super) fn print_output(
     }
 }
 
-/// The exit code for a finished operation. A successful one may have an error too.
-pub(super) fn exit_code(
-    session: &Session,
-    succeeded: bool,
-    error: Option<&formwork_api::ErrorDetail>,
-) -> Exit {
-    match (succeeded, error.map(|error| error.code.as_str())) {
-        (true, _) if error.is_some_and(crate::exit::fails_command) => Exit::Failed,
-        (true, _) => Exit::Done,
-        (false, Some("DRIFTED")) => Exit::Drifted,
-        (false, Some("CANCELED")) if session.was_interrupted() => Exit::Interrupted,
-        (false, _) => Exit::Failed,
+/// The exit code for a command that has ended.
+pub(super) fn exit_code(session: &Session, command: &formwork_api::CommandStatus) -> Exit {
+    match (command.state.as_str(), command.error.as_ref().map(|error| error.code.as_str())) {
+        ("Success", _) => Exit::Done,
+        (_, Some("DRIFTED")) => Exit::Drifted,
+        ("Canceled", _) if session.was_interrupted() => Exit::Interrupted,
+        _ => Exit::Failed,
     }
 }

@@ -1,5 +1,7 @@
 //! The end of an apply or a destroy: its document for a machine and, for several formae, the outcome of each stack.
 
+use super::answer::exit_code;
+use super::command_status::Outcomes;
 use crate::args::{Consumer, FormaOutput};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -7,8 +9,8 @@ use crate::session::Session;
 use crate::ui::plan_stacks::{self, StackLine};
 use crate::ui::style::Styles;
 use crate::ui::{self, machine, say};
-use formwork_api::view::{Plan, decode};
-use formwork_api::{CommandDetails, CommandStatus, Operation};
+use formwork_api::view::Plan;
+use formwork_core_model::ErrorCode;
 use owo_colors::OwoColorize as _;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -23,7 +25,7 @@ pub(super) enum Outcome {
     Failed,
     /// Some or all of its changes were left out, because something that they depend on has failed.
     Skipped,
-    /// The operation was canceled or undone, or its result cannot be read.
+    /// The operation was canceled or undone.
     Stopped,
     /// It is not planned yet.
     Waiting,
@@ -50,6 +52,12 @@ pub(super) struct PlannedStacks {
     stacks: Vec<StackOutcome>,
     /// Whether a failure undoes the changes of the other stacks too.
     undoes: bool,
+    shortfall: Option<&'static str>,
+}
+
+/// The last line of a command whose plan warns that it leaves a part of the request undone.
+pub(super) fn shortfall(planned: &Plan) -> Option<&'static str> {
+    planned.warnings.iter().find_map(|warning| ErrorCode::parse(warning.precise_code()?)?.shortfall())
 }
 
 impl PlannedStacks {
@@ -84,7 +92,7 @@ impl PlannedStacks {
                 });
             }
         }
-        Self { stacks, undoes: planned.restores || planned.rolls_back }
+        Self { stacks, undoes: planned.restores || planned.rolls_back, shortfall: shortfall(planned) }
     }
 
     /// Makes exactly these formae wait. A review that is applied from its source has run a later plan than it shows.
@@ -117,6 +125,7 @@ impl PlannedStacks {
 pub(super) struct ApplyReport {
     stacks: Vec<StackOutcome>,
     undoes: bool,
+    shortfall: Option<&'static str>,
     /// Whether no further plan may run, as after a cancellation.
     is_stopped: bool,
     plans: usize,
@@ -137,6 +146,7 @@ impl ApplyReport {
         self.stacks.retain(|own| own.chart.is_none() && !sources.contains(&own.source));
         self.stacks.extend(planned.stacks);
         self.undoes = planned.undoes;
+        self.shortfall = planned.shortfall;
         self.plans += 1;
         self.operations.extend(operation.map(str::to_owned));
     }
@@ -157,26 +167,35 @@ impl ApplyReport {
         self.plans
     }
 
-    /// Records that the last plan was carried out in full.
-    pub(super) fn succeed(&mut self) {
-        for own in self.running() {
+    /// Records that the last plan needed no operation, and returns its exit code. There are no outcomes, so the plan decides.
+    pub(super) fn settle_without_operation(&mut self) -> Exit {
+        self.succeed();
+        let Some(line) = self.shortfall else { return Exit::Done };
+        say(format_args!("{line}"));
+        Exit::Failed
+    }
+
+    fn succeed(&mut self) {
+        for own in self.stacks.iter_mut().filter(|own| own.outcome == Outcome::Stopped) {
             own.outcome = Outcome::Finished;
         }
     }
 
-    /// Records the result of the last plan's operation, which gives the command this exit code.
-    pub(super) async fn settle(&mut self, session: &Session, ended: &Operation, exit: Exit) {
-        if exit == Exit::Done || self.stacks.is_empty() {
-            return self.succeed();
+    /// Records the outcomes of the last plan's operation, and returns its exit code.
+    pub(super) fn settle(&mut self, session: &Session, outcomes: &Outcomes) -> Exit {
+        if outcomes.is_success() {
+            self.succeed();
+            return Exit::Done;
         }
-        let Ok((command, details)) = read_command(session, &ended.operation.id).await else {
-            self.is_stopped = true;
-            return;
-        };
+        let Outcomes { command, details } = outcomes;
+        let shortfall = command.error.as_ref().and_then(|error| ErrorCode::parse(&error.code)?.shortfall());
+        if let Some(line) = shortfall {
+            say(format_args!("{line}"));
+        }
         // A failure outside the steps, such as that of a hook, may concern any stack.
-        let has_failed_step =
-            command.resource_updates.iter().flatten().any(|update| update.state == "Failed");
-        self.is_stopped = self.undoes || command.state != "Failed" || !has_failed_step;
+        let mut updates = command.resource_updates.iter().flatten();
+        let has_failed_step = updates.any(|update| matches!(update.state.as_str(), "Failed" | "Left"));
+        self.is_stopped = shortfall.is_none() && (self.undoes || command.state != "Failed" || !has_failed_step);
         for own in &mut self.stacks {
             let state = own.stack.as_ref().and_then(|stack| details.stack_states.get(stack));
             own.outcome = match (own.outcome, state.map(String::as_str)) {
@@ -188,10 +207,7 @@ impl ApplyReport {
                 (outcome, _) => outcome,
             };
         }
-    }
-
-    fn running(&mut self) -> impl Iterator<Item = &mut StackOutcome> {
-        self.stacks.iter_mut().filter(|own| own.outcome == Outcome::Stopped)
+        exit_code(session, command)
     }
 
     /// Keeps the document of a plan or an operation. That of a failed operation stays, since it explains the exit code.
@@ -279,16 +295,11 @@ impl ApplyReport {
     }
 }
 
-/// Fetches an ended operation as a command, which has the state of each stack.
-async fn read_command(session: &Session, id: &str) -> Result<(CommandStatus, CommandDetails), CommandError> {
-    let found = super::command_status::fetch(session, id).await?;
-    Ok((super::command_status::single_command(&found)?, decode(&found["Commands"][0])?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use anstream::adapter::strip_str;
+    use formwork_api::view::decode;
 
     /// The stacks of a plan that updates `changed`, and in which `waiting` wait.
     fn planned(unchanged: &[&str], changed: &[&str], waiting: &[&str]) -> PlannedStacks {

@@ -40,7 +40,7 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
     if !arguments.watch {
         return Ok(Exit::Done);
     }
-    Ok(exit_code(session, command.state == "Success", command.error.as_ref()))
+    Ok(exit_code(session, &command))
 }
 
 /// Prints a command with the state of each resource.
@@ -63,7 +63,7 @@ async fn last_command_id(session: &Session, project: Option<&str>) -> Result<Str
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
     let mut found = search(session, arguments, &[]).await?;
     if arguments.output_layout == Layout::Detailed {
-        fetch_details(session, &mut found).await?;
+        fetch_details(session, &mut found, None).await?;
     }
     let commands = decode_for_display(&found)?;
     // An empty list may be due to a mistyped stack in the query.
@@ -89,17 +89,20 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
             }
         }
     }
-    fetch_details(session, &mut found).await?;
+    fetch_details(session, &mut found, None).await?;
     let commands = decode_for_display(&found)?;
     print_output(&list.output, &found, || shown::print_all(&commands, list.output_layout))?;
     Ok(Exit::Done)
 }
 
-/// Replaces each command of a list with its current, detailed state. It edits the JSON itself, so that
+/// Replaces each command of a list with its current, detailed state, or with that of its part in `stack`. It edits the JSON itself, so that
 /// machine output keeps the members that this version does not know.
-pub(super) async fn fetch_details(session: &Session, found: &mut Value) -> Result<(), CommandError> {
+pub(super) async fn fetch_details(session: &Session, found: &mut Value, stack: Option<&str>) -> Result<(), CommandError> {
     for (at, command) in decode::<CommandStatuses>(found)?.commands.iter().enumerate() {
-        found["Commands"][at] = fetch(session, &command.command_id).await?["Commands"][0].clone();
+        let mut query = vec![("id", command.command_id.as_str())];
+        query.extend(stack.map(|stack| ("stack", stack)));
+        let mut one = send_request(session, HttpMethod::Get, "/commands/status", &query, None, &Arc::default()).await?;
+        found["Commands"][at] = one["Commands"][0].take();
     }
     Ok(())
 }

@@ -4,9 +4,27 @@ use super::answer::send_request;
 use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
-use formwork_api::{Client, CommandDetails, CommandStatuses, HttpMethod, TransportError};
+use formwork_api::{Client, CommandDetails, CommandStatus, CommandStatuses, HttpMethod, TransportError};
 use serde_json::Value;
 use std::sync::Arc;
+
+/// The record of outcomes of a command that has ended.
+pub(super) struct Outcomes {
+    pub(super) command: CommandStatus,
+    pub(super) details: CommandDetails,
+}
+
+impl Outcomes {
+    pub(super) async fn fetch(session: &Session, id: &str) -> Result<Self, CommandError> {
+        let found = fetch(session, id).await?;
+        Ok(Self { command: single_command(&found)?, details: decode(&found["Commands"][0])? })
+    }
+
+    /// Whether all of the request was done.
+    pub(super) fn is_success(&self) -> bool {
+        self.command.state == "Success"
+    }
+}
 
 /// Fetches a command with the state of each resource. The response is a one-element list.
 pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
@@ -30,7 +48,7 @@ pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, Comma
 }
 
 /// Decodes the command in a one-element list.
-pub(super) fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
+pub(super) fn single_command(found: &Value) -> Result<CommandStatus, CommandError> {
     let command = decode_for_display(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }

@@ -1,5 +1,7 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
+use super::answer::exit_code;
+use super::command_status::Outcomes;
 use super::formation::{force_query, path, take_over_query};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
@@ -8,7 +10,7 @@ use crate::args::{
     UpdateFormation,
 };
 use crate::error::CommandError;
-use crate::exit::{Exit, fails_command};
+use crate::exit::Exit;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::{Session, Stopping};
 use crate::ui::activity::{self, Phase};
@@ -17,9 +19,9 @@ use crate::ui::progress::{Ending, NextStep, Progress};
 use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
-use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
+use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem, TransportError};
 use formwork_client::session::{Involvement, Planned};
-use formwork_core_model::{ErrorCode, OperationKind, OperationStatus, ProjectId};
+use formwork_core_model::{ErrorCode, OperationKind, ProjectId};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
@@ -132,20 +134,21 @@ async fn follow_deploy(
     }
     let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} update-formation --formation-id {formation}{retry_arguments}", hint::program());
-    if let Some(exit) = follow_formation(session, &operation, &next).await? {
-        return Ok(exit);
-    }
+    let Some(outcomes) = follow_formation(session, &operation, &next).await? else { return Ok(Exit::Interrupted) };
     let path = format!("/formations/{}", Client::segment(&formation));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
+    if outcomes.is_success() {
+        return Ok(Exit::Done);
+    }
     let outcome: Outcome = decode(&payload)?;
-    if !outcome.failed() {
+    let has_failed = outcome.failed();
+    let error = outcome.error.or_else(|| outcomes.command.error.clone()).unwrap_or_else(unknown_error);
+    if !has_failed {
         // A deploy that succeeded still exits with 1 if it could not delete a resource that the template has dropped.
-        let Some(error) = outcome.error.filter(fails_command) else { return Ok(Exit::Done) };
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
         return Ok(Exit::Failed);
     }
-    let error = outcome.error.unwrap_or_else(unknown_error);
     let place = match error.known_meta().logical_id {
         Some(label) => format!(" at resource '{label}'"),
         None => String::new(),
@@ -156,11 +159,7 @@ async fn follow_deploy(
         clean(&error.code),
         text::lines(&error.message)
     ));
-    Ok(match error.code.as_str() {
-        "DRIFTED" => Exit::Drifted,
-        "CANCELED" if session.was_interrupted() => Exit::Interrupted,
-        _ => Exit::Failed,
-    })
+    Ok(exit_code(session, &outcomes.command))
 }
 
 /// The placeholder for a failure that recorded no error.
@@ -257,16 +256,13 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     }
     let OperationAccepted { operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} delete-formation --formation-id {}", hint::program(), arguments.formation.get());
-    if let Some(exit) = follow_formation(session, &operation, &next).await? {
-        return Ok(exit);
-    }
-    let operation = session.client().get_operation(&operation).await?.operation;
-    if operation.status == OperationStatus::Succeeded {
-        json::print(&json!(DeleteResult { success: true, error: operation.error }))?;
+    let Some(outcomes) = follow_formation(session, &operation, &next).await? else { return Ok(Exit::Interrupted) };
+    if outcomes.is_success() {
+        json::print(&json!(DeleteResult { success: true, error: outcomes.command.error }))?;
         return Ok(Exit::Done);
     }
     // Report a failed delete with the same error as the blocking route.
-    let body = operation.error.unwrap_or_else(unknown_error);
+    let body = outcomes.command.error.unwrap_or_else(unknown_error);
     let canceled = body.code == "CANCELED" && session.was_interrupted();
     let refused = CommandError::Api { error: Box::new(ApiError { status: 409, body }), source_text: None };
     if canceled {
@@ -278,33 +274,11 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
 
 /// Follows an operation that was started elsewhere.
 pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<Exit, CommandError> {
-    if let Some(exit) = follow(session, operation.get(), None).await? {
-        return Ok(exit);
-    }
+    let Some(outcomes) = follow_to_end(session, operation.get(), None, &[]).await? else { return Ok(Exit::Interrupted) };
     let path = format!("/operations/{}", Client::segment(operation.get()));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
-    let outcome: Outcome = decode(&payload)?;
-    let has_failed = outcome.failed() || outcome.error.as_ref().is_some_and(fails_command);
-    Ok(if has_failed { Exit::Failed } else { Exit::Done })
-}
-
-/// The result of following an operation.
-#[derive(Clone, Copy)]
-pub(super) enum Followed {
-    /// It has succeeded without any error.
-    Succeeded,
-    /// It has ended otherwise.
-    Ended,
-    /// The user has interrupted, and left before its end.
-    Left,
-}
-
-impl Followed {
-    /// The exit code, if the user has left.
-    pub(super) fn early_exit(self) -> Option<Exit> {
-        matches!(self, Self::Left).then_some(Exit::Interrupted)
-    }
+    Ok(if outcomes.is_success() { Exit::Done } else { Exit::Failed })
 }
 
 /// Shows an operation's events until it ends. Returns an exit code only if the user interrupts and leaves earlier.
@@ -314,17 +288,17 @@ pub(super) async fn follow(
     operation: &str,
     next: Option<NextStep<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
-    Ok(follow_to_end(session, operation, next, &[]).await?.early_exit())
+    Ok(follow_to_end(session, operation, next, &[]).await?.is_none().then_some(Exit::Interrupted))
 }
 
-/// Like [`follow`], and also tells whether the operation has succeeded. The resources of these `stacks` are shown with
+/// Like [`follow`], but returns the outcomes, or `None` if the user has left. The resources of these `stacks` are shown with
 /// their stack's label.
 pub(super) async fn follow_to_end(
     session: &Session,
     operation: &str,
     next: Option<NextStep<'_>>,
     stacks: &[String],
-) -> Result<Followed, CommandError> {
+) -> Result<Option<Outcomes>, CommandError> {
     let involvement = if next.is_some() { Involvement::Started } else { Involvement::Watches };
     let mut progress = Progress::new(session.progress());
     // An event has only the id of its stack, which depends on the project.
@@ -340,19 +314,17 @@ pub(super) async fn follow_to_end(
 pub(super) async fn follow_restore(session: &Session, operation: &str) -> Result<Option<Exit>, CommandError> {
     let mut progress = Progress::new(session.progress());
     progress.note("restoring the state from before the apply");
-    Ok(follow_with(progress, session, operation, Involvement::Started, None).await?.early_exit())
+    Ok(follow_with(progress, session, operation, Involvement::Started, None).await?.is_none().then_some(Exit::Interrupted))
 }
 
-/// [`follow`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.
+/// [`follow_to_end`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.
 async fn follow_formation(
     session: &Session,
     operation: &str,
     next: &str,
-) -> Result<Option<Exit>, CommandError> {
+) -> Result<Option<Outcomes>, CommandError> {
     let progress = Progress::new(session.progress()).without_own_failures();
-    Ok(follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next)))
-        .await?
-        .early_exit())
+    follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next))).await
 }
 
 /// Feeds an operation's events to `progress`, and handles Ctrl-C meanwhile.
@@ -362,7 +334,7 @@ async fn follow_with(
     operation: &str,
     involvement: Involvement,
     next: Option<NextStep<'_>>,
-) -> Result<Followed, CommandError> {
+) -> Result<Option<Outcomes>, CommandError> {
     let _phase = activity::enter(Phase::Applying);
     session.set_started((involvement == Involvement::Started).then_some(operation));
     progress.set_local(session.address().is_none());
@@ -380,7 +352,6 @@ async fn follow_with(
     }
     // Created outside the loop, so that one future watches the whole operation.
     let mut given_up = std::pin::pin!(session.attend(operation, involvement));
-    let mut followed = Followed::Ended;
     loop {
         // This future must outlive the ticks. If each tick dropped it, a connection slower than a tick would never
         // open.
@@ -404,7 +375,7 @@ async fn follow_with(
                         Stopping::Now => Ending::Detached { operation, program: &program },
                     };
                     progress.end(&ending);
-                    return Ok(Followed::Left);
+                    return Ok(None);
                 }
                 () = progress.tick() => {}
             }
@@ -433,18 +404,12 @@ async fn follow_with(
             Some(StreamItem::Waiting(waiting)) => progress.waiting(&waiting),
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
-                if progress.needs_outcomes(&end)
-                    && let Ok(found) = Box::pin(super::command_status::fetch(session, operation)).await
-                    && let Ok(command) = super::command_status::single_command(&found)
-                {
-                    progress.set_outcomes(&command.resource_updates.unwrap_or_default());
-                }
-                progress.end(&Ending::Over { end: &end, next });
-                if end.status == OperationStatus::Succeeded && end.error.is_none() {
-                    followed = Followed::Succeeded;
-                }
+                let outcomes = Box::pin(Outcomes::fetch(session, operation)).await?;
+                let counts = &outcomes.details.resource_counts;
+                progress.end(&Ending::Over { end: &end, is_success: outcomes.is_success(), counts, next });
+                return Ok(Some(outcomes));
             }
-            None => return Ok(followed),
+            None => return Err(TransportError::Unexpected { status: 200, source: None }.into()),
         }
     }
 }

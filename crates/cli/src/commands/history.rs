@@ -65,16 +65,9 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     let list = &arguments.list;
     let mut found = search(session, list, &filters).await?;
     if list.output_layout == Layout::Detailed {
-        fetch_details(session, &mut found).await?;
+        fetch_details(session, &mut found, arguments.stack()).await?;
     }
-    let mut commands = decode_for_display(&found)?;
-    if let Some(stack) = arguments.stack().filter(|_| list.output_layout == Layout::Summary) {
-        for (at, command) in commands.commands.iter_mut().enumerate() {
-            if let Some(state) = state_in(&found["Commands"][at], stack) {
-                state.clone_into(&mut command.state);
-            }
-        }
-    }
+    let commands = decode_for_display(&found)?;
     let about = provenances(&found)?;
     if commands.commands.is_empty()
         && let Some(name) = arguments.stack()
@@ -86,11 +79,6 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         Layout::Summary => json::print_text(&ui::list(&commands, &about)),
     })?;
     Ok(Exit::Done)
-}
-
-/// The state of a listed command's part in one stack.
-fn state_in<'a>(command: &'a Value, stack: &str) -> Option<&'a str> {
-    command["StackStates"][stack].as_str()
 }
 
 /// The provenance of each command of a list.
@@ -132,7 +120,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
         json::print_text(&ui::outcomes(&command, planned.is_none()))
     })?;
     if arguments.watch {
-        return Ok(exit_code(session, command.state == "Success", command.error.as_ref()));
+        return Ok(exit_code(session, &command));
     }
     Ok(Exit::Done)
 }
@@ -154,19 +142,4 @@ pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, 
     }
     print_decoded(&scope.output, &found?, |blame| json::print_text(&ui::blame(&blame)))?;
     Ok(Exit::Done)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::state_in;
-
-    #[test]
-    fn a_stack_has_its_own_state_in_a_command_that_failed_elsewhere() {
-        let command =
-            serde_json::json!({ "State": "Failed", "StackStates": { "a": "Success", "b": "Failed" } });
-        assert_eq!(
-            ["a", "b", "c"].map(|stack| state_in(&command, stack)),
-            [Some("Success"), Some("Failed"), None]
-        );
-    }
 }

@@ -27,7 +27,6 @@ mod formation_name;
 mod graph;
 mod history;
 mod import;
-mod incomplete;
 mod install_locked;
 mod known_project;
 mod kubernetes;

@@ -2,11 +2,10 @@
 //!
 //! A requirement makes a stack's changes need a review.
 
-use super::answer::{exit_code, print_decoded, print_output, send_request};
+use super::answer::{print_decoded, print_output, send_request};
 use super::applied_outputs;
-use super::apply_report::{ApplyReport, PlannedStacks};
+use super::apply_report::{ApplyReport, PlannedStacks, shortfall};
 use super::deploy::{follow_to_end, unknown_outcomes};
-use super::incomplete::{fail_if_incomplete, why_incomplete};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;
@@ -456,15 +455,13 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
         return Err(CommandError::Argument("the review was not applied".to_owned()));
     }
     let planned = review.answer.as_ref().and_then(|answer| decode::<FormaResult>(answer).ok());
-    let incomplete = planned.as_ref().and_then(why_incomplete);
-    let warnings = planned.filter(|_| incomplete.is_some()).map(|planned| planned.plan.warnings);
+    let warnings = planned.filter(|planned| shortfall(&planned.plan).is_some()).map(|planned| planned.plan.warnings);
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     if let Some(warnings) = &warnings {
         error::print_details_in(warnings, Severity::Warning, &Arc::default());
     }
-    let exit = follow_applied(session, id, &response).await?;
-    Ok(fail_if_incomplete(exit, incomplete))
+    follow_applied(session, id, &response).await
 }
 
 /// Finishes the operation of a review, if its command was killed. Returns `None` if there is no such operation.
@@ -512,15 +509,13 @@ pub(super) async fn follow_applied(
         if id.output.output_consumer == args::Consumer::Human {
             json::print_text(&shown::heading(&review))?;
         }
-        report.succeed();
         report.set_document(response.clone());
-        return report.conclude(Exit::Done, &id.output, &advice);
+        let exit = report.settle_without_operation();
+        return report.conclude(exit, &id.output, &advice);
     };
     let followed =
         follow_to_end(session, operation, Some(NextStep::Replan(&again)), &report.labels()).await?;
-    if let Some(exit) = followed.early_exit() {
-        return Ok(exit);
-    }
+    let Some(outcomes) = followed else { return Ok(Exit::Interrupted) };
     let apply = operation;
     let ended = session.client().get_operation(apply).await?;
     let Operation { operation, formation_id, .. } = &ended;
@@ -546,7 +541,6 @@ pub(super) async fn follow_applied(
         };
         applied_outputs::print(&outputs, false);
     }
-    let exit = exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
-    Box::pin(report.settle(session, &ended, exit)).await;
+    let exit = report.settle(session, &outcomes);
     report.conclude(exit, &id.output, &advice)
 }

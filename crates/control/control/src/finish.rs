@@ -1,6 +1,7 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use async_trait::async_trait;
+use formwork_commands::operations::announce_end;
 use formwork_commands::records::formations::declared_properties::DeclaredProperties;
 use formwork_commands::records::formations::retry::FailedDeploy;
 use formwork_commands::records::formations::{
@@ -78,7 +79,7 @@ impl Hooks for Finisher {
         writes.extend(formwork_deploy::authorise::forgotten_reach(ending.operation, ending.plan));
         writes.extend(formwork_background::target_records::target_records(&*self.reader, ending).await?);
         writes.extend(formwork_deploy::locate::place_records::scope_records(&*self.reader, ending).await?);
-        writes.extend(crate::history::announce_end(&*self.reader, &self.notifier, ending).await?);
+        writes.extend(announce_end(&*self.reader, &self.notifier, ending).await?);
         Ok(writes)
     }
 

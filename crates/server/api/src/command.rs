@@ -30,8 +30,8 @@ pub struct CommandStatus {
     pub source: String,
     /// Who asked for it.
     pub subject: String,
-    /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed.
-    #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled)$")]
+    /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed. Only its part in one stack can be `Skipped`.
+    #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled|Skipped)$")]
     pub state: String,
     /// When it began.
     pub start_ts: Time,
@@ -59,6 +59,9 @@ pub struct CommandDetails {
     /// The state of its part in each stack. That is a command's state, or `Skipped` after a failure in another stack.
     #[serde(default)]
     pub stack_states: BTreeMap<String, String>,
+    /// The number of resources in each state of `ResourceUpdates`, and of those that are `Unchanged`; absent in lists.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub resource_counts: BTreeMap<String, usize>,
     /// `state rm` or `state mv`, if the command only edited the state. `Command` is then `destroy` or `apply`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_edit: Option<String>,

@@ -124,47 +124,47 @@ pub(in crate::commands) async fn load_as_applied(
             if input.destroys { "part of this destroy" } else { "checked" }
         ));
     }
-    if input.from.is_none() {
+    if input.from.is_none() && !input.destroys {
         warn_of_deleted_formae(session, project_id, &loaded.members).await;
     }
     Ok(loaded)
 }
 
-/// The environment's stacks whose files are gone, each with that file.
-pub(super) async fn stacks_without_file(
-    session: &Session,
-    project_id: Option<&str>,
-) -> Vec<(String, String)> {
+/// The environment's stacks whose files are gone and that no member declares, each with that file.
+async fn stacks_without_file(session: &Session, project_id: Option<&String>, members: &[Member]) -> Vec<(String, String)> {
     let context = context();
     let Ok(Some(project)) = context.project() else { return Vec::new() };
-    let stacks = applied_outputs::of_all(session, project_id).await.into_iter().filter(|stack| {
+    let stacks = applied_outputs::of_all(session, project_id.map(String::as_str)).await.into_iter().filter(|stack| {
         stack.source_project.as_deref() == Some(project.id())
             && stack.source_environment.as_deref() == project.environment()
+            && !members.iter().any(|member| member.stacks.contains(&stack.stack))
     });
     let with_files = stacks.filter_map(|stack| Some((stack.stack, stack.source_file?)));
     with_files.filter(|(_, file)| !project.path().with_file_name(file).exists()).collect()
 }
 
-/// Warns of those that no member declares. A pattern no longer matches their files, so nothing else would tell.
+/// Warns of those. A pattern no longer matches their files, so nothing else would tell.
 async fn warn_of_deleted_formae(session: &Session, project_id: Option<&String>, members: &[Member]) {
-    for (stack, file) in stacks_without_file(session, project_id.map(String::as_str)).await {
-        if !members.iter().any(|member| member.stacks.contains(&stack)) {
+    for (stack, file) in stacks_without_file(session, project_id, members).await {
             let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack));
             notice::warn(&format!(
                 "the stack `{stack}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
                 hint::run(&(destroy + &super::project_flag(project_id)))
             ));
-        }
     }
 }
 
-/// Evaluates the formae that a destroy deletes.
+/// Evaluates the formae that a destroy deletes. The stacks whose files are gone are excluded, which makes it incomplete.
 pub(super) async fn load_for_destroy(
     session: &Session,
     arguments: &FormaDestroy,
 ) -> Result<Evaluated, CommandError> {
     let input = AllInput { destroys: true, ..input(&arguments.forma) };
-    let loaded = load_as_applied(session, input, arguments.project_id.as_ref(), arguments.take_over).await?;
+    let mut loaded = load_as_applied(session, input, arguments.project_id.as_ref(), arguments.take_over).await?;
+    if input.from.is_none() && arguments.only.is_empty() {
+        let left = stacks_without_file(session, arguments.project_id.as_ref(), &loaded.members).await;
+        loaded.evaluated.forma.selection.exclude.extend(left.iter().map(|(stack, _)| format!("{stack}/*")));
+    }
     for member in &loaded.skipped {
         notice::warn(&format!(
             "`{}` is kept, because its project has no environments, so the others may use it. To delete it, run `{} destroy \

@@ -54,7 +54,6 @@ pub(crate) use validate::validate;
 
 use super::answer::{query_source, request_error, send_request};
 use super::apply_report::ApplyReport;
-use super::incomplete::fail_if_incomplete;
 use super::known_project;
 use super::language::{self, Language};
 use crate::args::{
@@ -475,7 +474,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             check_no_stack_left_behind(session, &forma, project_id).await?;
             known = known_project::check(session, &known_project::stacks_of(&forma), project_id).await;
             if arguments.only.is_empty() {
-                forma.selection.exclude = Box::pin(moved_out::find(session, arguments, &forma)).await?;
+                let moved = Box::pin(moved_out::find(session, arguments, &forma)).await?;
+                forma.selection.exclude.extend(moved);
                 forma.selection.inherited =
                     Box::pin(moved_out::inherited_stacks(session, arguments, &forma)).await?;
             } else {
@@ -530,15 +530,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         known?;
     }
     let exit = work.run(session, request, drawn).await?;
-    let is_incomplete = input.all.is_given()
-        && input.all.from.is_none()
-        && !work.simulate
-        && !all::stacks_without_file(session, project_id).await.is_empty();
-    Ok(if exit == Exit::Changes {
-        Exit::Done
-    } else {
-        fail_if_incomplete(exit, ErrorCode::DestroyIncomplete.shortfall().filter(|_| is_incomplete))
-    })
+    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
 /// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.

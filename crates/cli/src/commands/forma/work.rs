@@ -8,11 +8,10 @@ use super::parked::Parked;
 use super::template::FormationChange;
 use super::{plan_file, plan_scope, selection, terraform_json};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
-use crate::commands::answer::{exit_code, response_body, send_request};
+use crate::commands::answer::{response_body, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::apply_report::{ApplyReport, PlannedStacks};
-use crate::commands::deploy::{Followed, follow_to_end, unknown_outcomes};
-use crate::commands::incomplete::{fail_if_incomplete, why_incomplete};
+use crate::commands::deploy::{follow_to_end, unknown_outcomes};
 use crate::commands::{refusals, restore};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -97,8 +96,6 @@ struct StartedRequest {
     response: Value,
     /// The stacks whose outputs the command may end with.
     stacks: BTreeSet<String>,
-    /// The reason that it fails even if its operation succeeds.
-    incomplete: Option<&'static str>,
     planned: PlannedStacks,
 }
 
@@ -113,7 +110,6 @@ impl StartedRequest {
         Self {
             response,
             stacks,
-            incomplete: why_incomplete(planned),
             planned: PlannedStacks::from_plan(&planned.plan),
         }
     }
@@ -584,25 +580,12 @@ impl PlanWorkflow<'_> {
         }
     }
 
-    /// Follows a request to its end. A plan that leaves a part of the request undone is no success.
+    /// Follows the operation that a request started, if any, and adds the result to `report`.
     async fn finish(
         &self,
         session: &Session,
         request: &FormaCommand,
-        started: StartedRequest,
-        report: &mut ApplyReport,
-    ) -> Result<Exit, CommandError> {
-        let incomplete = started.incomplete;
-        let exit = self.follow(session, request, started, report).await?;
-        Ok(fail_if_incomplete(exit, incomplete))
-    }
-
-    /// Follows the operation that a request started, if any, and adds the result to `report`.
-    async fn follow(
-        &self,
-        session: &Session,
-        request: &FormaCommand,
-        StartedRequest { response: started, stacks, planned, .. }: StartedRequest,
+        StartedRequest { response: started, stacks, planned }: StartedRequest,
         report: &mut ApplyReport,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
@@ -611,24 +594,20 @@ impl PlanWorkflow<'_> {
         let Some(operation) = &started["command_id"].as_str().map(str::to_owned) else {
             decode::<FormaResult>(&started)?;
             self.print_outputs(session, request, &stacks, None).await;
-            report.succeed();
             report.set_document(started);
-            return Ok(Exit::Done);
+            return Ok(report.settle_without_operation());
         };
         drop(started);
         let followed =
             follow_to_end(session, operation, Some(self.retry_advice(request)), &report.labels()).await?;
-        if let Some(exit) = followed.early_exit() {
-            return Ok(exit);
-        }
+        let Some(outcomes) = followed else { return Ok(Exit::Interrupted) };
         if !machine && self.layout == Layout::Detailed {
             crate::commands::command::print_detailed(session, operation).await?;
         }
         // An operation comes with its whole plan and all its events, so fetch it only if some of it is needed.
-        if matches!(followed, Followed::Succeeded) && !machine && !matches!(self.route, Route::Formation(_)) {
-            report.succeed();
+        if outcomes.command.error.is_none() && outcomes.is_success() && !machine && !matches!(self.route, Route::Formation(_)) {
             self.print_outputs(session, request, &stacks, None).await;
-            return Ok(Exit::Done);
+            return Ok(report.settle(session, &outcomes));
         }
         let id = operation;
         let ended = session.client().get_operation(id).await?;
@@ -647,10 +626,7 @@ impl PlanWorkflow<'_> {
         if operation.status == OperationStatus::Succeeded {
             self.print_outputs(session, request, &stacks, Some(formation_id)).await;
         }
-        let exit =
-            exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref());
-        Box::pin(report.settle(session, &ended, exit)).await;
-        Ok(exit)
+        Ok(report.settle(session, &outcomes))
     }
 
     /// Ends an apply or a rollback with the outputs of its stacks, or for a template with those of its formation.

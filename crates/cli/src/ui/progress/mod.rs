@@ -11,12 +11,12 @@ use crate::args;
 use crate::ui::style::Styles;
 use crate::ui::{object_id, text};
 use bar::Bar;
-use formwork_api::{CommandUpdate, OperationEnd, OperationEvent, PlannedStep, WaitingFor};
+use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
 use formwork_core_model::{EventAction, EventStatus, OperationStatus, ProjectId};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
 use screen::{Line, Screen};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{IsTerminal as _, stderr};
 use std::time::{Duration, Instant};
 
@@ -47,9 +47,6 @@ pub(crate) struct Progress {
     last_printed: Instant,
     /// The running steps, by [`active_key`].
     active: IndexMap<String, RunningStep>,
-    counts: Counts,
-    /// The action of each resource's latest step that succeeded, by [`active_key`].
-    last_actions: HashMap<String, EventAction>,
     bar: Bar,
     failures: Vec<String>,
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
@@ -63,32 +60,6 @@ pub(crate) struct Progress {
     /// The labels of the stacks that are shown with their resources, by id.
     stacks: HashMap<String, String>,
     ticker: tokio::time::Interval,
-}
-
-/// The number of finished steps, by outcome.
-#[derive(Debug, Default)]
-struct Counts {
-    done: usize,
-    failed: usize,
-    undone: usize,
-    skipped: usize,
-    not_started: usize,
-    unchanged: usize,
-}
-
-impl Counts {
-    /// Counts the states in an operation's record of outcomes.
-    fn from_states(states: &[&str]) -> Self {
-        let count = |wanted: &[&str]| states.iter().filter(|state| wanted.contains(*state)).count();
-        Self {
-            done: count(&["Success"]),
-            failed: count(&["Failed", "Left"]),
-            undone: count(&["Undone"]),
-            skipped: count(&["Rejected", "Canceled"]),
-            not_started: count(&["NotStarted"]),
-            unchanged: 0,
-        }
-    }
 }
 
 /// A step that has started and not ended.
@@ -114,8 +85,8 @@ pub(crate) enum NextStep<'a> {
 
 /// How the view ends.
 pub(crate) enum Ending<'a> {
-    /// The operation has ended. `next` is suggested if it failed.
-    Over { end: &'a OperationEnd, next: Option<NextStep<'a>> },
+    /// The operation has ended. `is_success` and `counts` are from its record of outcomes. `next` is suggested if it failed.
+    Over { end: &'a OperationEnd, is_success: bool, counts: &'a BTreeMap<String, usize>, next: Option<NextStep<'a>> },
     /// The user stopped following the operation, which continues in the server.
     Detached { operation: &'a str, program: &'a str },
     /// The user ended the process that was running the operation.
@@ -139,8 +110,6 @@ impl Progress {
             started: Instant::now(),
             last_printed: Instant::now(),
             active: IndexMap::new(),
-            counts: Counts::default(),
-            last_actions: HashMap::new(),
             bar: Bar::default(),
             failures: Vec::new(),
             unknown: Vec::new(),
@@ -281,29 +250,21 @@ impl Progress {
         }
     }
 
-    /// Counts a step that succeeded, was skipped or failed, and prints its line. `age` is how long it ran.
+    /// Prints the line of a step that succeeded, was skipped or failed. `age` is how long it ran.
     fn step_ended(&mut self, event: &OperationEvent, subject: &str, age: Option<Duration>) {
         let took = age
             .filter(|age| age.as_millis() >= 100)
             .map(|age| format!("  {}", seconds(age)))
             .unwrap_or_default();
         match (event.status, event.action) {
-            (EventStatus::Succeeded, EventAction::NoOp)
-                if event.resource_type.as_deref().is_some_and(super::is_data_source) => {}
-            (EventStatus::Succeeded, EventAction::NoOp) => self.counts.unchanged += 1,
-            (EventStatus::Succeeded, action) => {
-                match action {
-                    EventAction::Rollback => self.counts.undone += 1,
-                    EventAction::Decide => {}
-                    _ => self.count_done(event),
-                }
+            (EventStatus::Succeeded, EventAction::NoOp) => {}
+            (EventStatus::Succeeded, _) => {
                 let id = clean(&object_id::short(event.physical_resource_id.as_deref().unwrap_or_default()));
                 let why =
                     event.unsent_delete_note().map(|note| format!("  {}", clean(note))).unwrap_or_default();
                 self.print_progress_line("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {
-                self.counts.skipped += 1;
                 self.waiting.note(event);
                 let why = event.note.as_deref().or(event.error.as_ref().map(|error| error.message.as_str()));
                 let why = clean(why.unwrap_or("a step before it failed"));
@@ -312,7 +273,6 @@ impl Progress {
                 self.print_progress_line("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
             }
             _ => {
-                self.counts.failed += 1;
                 let why = event.error.as_ref().map_or_else(
                     || "failed".to_owned(),
                     |error| format!("{}: {}", error.code, error.message),
@@ -328,20 +288,6 @@ impl Progress {
                 self.waiting.note(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }
-        }
-    }
-
-    /// Counts a step that succeeded, unless it continues a replacement or an import. The plan has those as one change.
-    fn count_done(&mut self, event: &OperationEvent) {
-        use EventAction::{Adopt, Delete, Record, Replace, ReplaceCleanup, ReplaceRetained, Update};
-        let [kind, label] =
-            [&event.resource_type, &event.logical_id].map(|part| part.as_deref().unwrap_or_default());
-        let earlier = self.last_actions.insert(active_key(event, &format!("{kind} {label}")), event.action);
-        match (earlier, event.action) {
-            (Some(Delete), Replace)
-            | (Some(Replace), ReplaceCleanup | ReplaceRetained)
-            | (Some(Adopt), Update | Record) => {}
-            _ => self.counts.done += 1,
         }
     }
 
@@ -369,30 +315,15 @@ impl Progress {
         }
     }
 
-    /// Whether [`Self::set_outcomes`] should be called. Events do not show what stays of a failed operation, or never began.
-    pub(crate) fn needs_outcomes(&self, end: &OperationEnd) -> bool {
-        !matches!(self.mode, Mode::Json | Mode::None) && end.status != OperationStatus::Succeeded
-    }
-
-    /// Takes the summary's counts from the recorded outcomes of the resources, if there are any.
-    pub(crate) fn set_outcomes(&mut self, updates: &[CommandUpdate]) {
-        let resources = updates.iter().filter(|update| update.address.is_none());
-        let states: Vec<&str> = resources.map(|update| update.state.as_str()).collect();
-        if !states.is_empty() {
-            self.counts = Counts::from_states(&states);
-        }
-    }
-
     /// Prints the summary: the counts of outcomes, and the next step.
     pub(crate) fn end(&mut self, ending: &Ending<'_>) {
         self.screen.draw(&[]);
-        let has_failed = matches!(ending, Ending::Over { end, .. }
-            if end.status != OperationStatus::Succeeded || end.error.as_ref().is_some_and(crate::exit::fails_command));
+        let has_failed = matches!(ending, Ending::Over { is_success: false, .. });
         if matches!(self.mode, Mode::None | Mode::Json) || self.mode == Mode::Failures && !has_failed {
             return;
         }
         match ending {
-            Ending::Over { end, next } => self.print_summary(end, *next),
+            Ending::Over { end, is_success, counts, next } => self.print_summary(end, *is_success, &tally(counts), *next),
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
                 "exiting: operation {operation} is interrupted; to end it, repeat the command or run `cancel`"
             ))),
@@ -405,11 +336,14 @@ impl Progress {
     }
 
     /// Prints an ended operation's duration and counts. After a failure, the failed steps and the advice follow.
-    fn print_summary(&mut self, end: &OperationEnd, next: Option<NextStep<'_>>) {
+    fn print_summary(&mut self, end: &OperationEnd, is_success: bool, counts: &str, next: Option<NextStep<'_>>) {
         let took = seconds(self.started.elapsed());
-        let counts = self.counts.to_string();
         if end.status == OperationStatus::Succeeded {
-            self.print_marked("done", self.style.done, &format!("in {took}   {counts}"));
+            if is_success {
+                self.print_marked("done", self.style.done, &format!("in {took}   {counts}"));
+            } else {
+                self.print_marked("incomplete", self.style.error, &format!("after {took}   {counts}"));
+            }
             if let Some(left) = &end.error {
                 self.say(&Line::plain(clean(&format!("  {}: {}", left.code, left.message))));
             }
@@ -505,25 +439,21 @@ impl Progress {
     }
 }
 
-impl std::fmt::Display for Counts {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let counts = [
-            (self.done, "done"),
-            (self.failed, "failed"),
-            (self.undone, "rolled back"),
-            (self.skipped, "skipped"),
-            (self.not_started, "not started"),
-            (self.unchanged, "unchanged"),
-        ];
-        let counts: Vec<_> = counts
-            .into_iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, words)| format!("{count} {words}"))
-            .collect();
-        let nothing = counts.is_empty();
-        formatter.write_str(if nothing { "nothing to do" } else { "" })?;
-        formatter.write_str(&counts.join(" · "))
-    }
+/// The numbers of resources by state, in words.
+fn tally(counts: &BTreeMap<String, usize>) -> String {
+    let words = [
+        ("Success", "done"),
+        ("Failed", "failed"),
+        ("Left", "left"),
+        ("Undone", "rolled back"),
+        ("Rejected", "skipped"),
+        ("Canceled", "canceled"),
+        ("NotStarted", "not started"),
+        ("Unchanged", "unchanged"),
+    ];
+    let parts = words.into_iter().filter_map(|(state, words)| Some(format!("{} {words}", counts.get(state)?)));
+    let parts: Vec<_> = parts.collect();
+    if parts.is_empty() { "no resources".to_owned() } else { parts.join(" · ") }
 }
 
 /// The heartbeat line of plain output.
@@ -651,8 +581,8 @@ mod tests {
 
     #[test]
     fn what_was_rolled_back_is_not_counted_as_done() {
-        let counts = Counts::from_states(&["Undone", "Success", "Undone", "Failed", "NotStarted"]);
-        assert_eq!(counts.to_string(), "1 done · 1 failed · 2 rolled back · 1 not started");
-        assert_eq!(Counts::default().to_string(), "nothing to do");
+        let counts = [("Undone", 2), ("Success", 1), ("Failed", 1), ("NotStarted", 1)];
+        let counts = counts.map(|(state, count)| (state.to_owned(), count)).into();
+        assert_eq!(tally(&counts), "1 done · 1 failed · 2 rolled back · 1 not started");
     }
 }

@@ -8,7 +8,7 @@ pub mod saved_destroy;
 
 use crate::formae::Formae;
 use crate::planning::common::unusable_types;
-use crate::planning::left_behind::{FormaRun, left_by_destroy};
+use crate::planning::left_behind::{FormaRun, left_by_destroy, left_resources};
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
 use crate::planning::takeovers::{Confirmation, marked_rows, put_back, unconfirmed_deletes};
@@ -504,6 +504,7 @@ impl Formae {
         }
         if let Some(forma) = request.what.forma() {
             prepared.notes = notes(&self.services.catalog, forma, &prepared.plan);
+            prepared.notes.left = left_resources(&all, &applied.doubtful, &prepared.plan);
         }
         // The deleted policies and empty stacks are part of the plan, and so of its hash.
         if !settings.is_empty() {

@@ -41,6 +41,15 @@ pub enum CancelSelector {
     Found(CommandQuery),
 }
 
+/// How much of a command is wanted.
+#[derive(Clone, Copy, Debug)]
+pub enum Extent<'a> {
+    /// Its states and counts, or those of its part in this stack.
+    Summary(Option<&'a str>),
+    /// Also the outcome of each resource.
+    Details,
+}
+
 /// Commands, newest first.
 #[derive(Clone, Debug)]
 pub struct CommandList {
@@ -55,7 +64,7 @@ pub struct CommandList {
 pub struct CommandView {
     /// Its operation. It names all stacks, also those that are hidden from the caller.
     pub record: OperationRecord,
-    /// Its [name](command_name).
+    /// Its name, such as `apply` or `rollback`.
     pub name: &'static str,
     /// Its state.
     pub state: CommandState,
@@ -78,6 +87,24 @@ impl CommandView {
     /// Its initiator: `user`, or the background job that enforces a policy.
     pub fn source(&self) -> &'static str {
         source(&self.record.actor)
+    }
+
+    /// The number of resources in each state; empty if the outcomes were not read.
+    pub fn resource_counts(&self) -> BTreeMap<String, usize> {
+        outcomes::count_states(self.updates.as_deref().unwrap_or_default())
+    }
+
+    /// Gives it the state, the outcomes and the changes of its part in one stack.
+    pub fn narrow_to(&mut self, stack: &str) {
+        let Some(&state) = self.stacks.get(stack).filter(|_| self.stacks.len() > 1) else { return };
+        self.state = state;
+        if state == CommandState::Success {
+            self.record.failure = None;
+        }
+        if let Some(updates) = &mut self.updates {
+            updates.retain(|update| update.stack == stack);
+        }
+        self.changes = ChangeCounts::from_updates(self.updates.as_deref().unwrap_or_default());
     }
 
     /// Leaves only the outcomes of the stacks that the caller sees, without the texts that may be about others.
@@ -108,7 +135,7 @@ fn command(kind: OperationKind) -> &'static str {
 }
 
 /// The name of an operation with this first event: `apply`, `destroy`, `rollback`, `rotate`, `restore` or a state edit.
-pub fn command_name(record: &OperationRecord, about: &Provenance, first: Option<&Event>) -> &'static str {
+pub(super) fn command_name(record: &OperationRecord, about: &Provenance, first: Option<&Event>) -> &'static str {
     if about.rollback_to.is_some() {
         "rollback"
     } else if about.rotates.is_some() {
@@ -118,6 +145,16 @@ pub fn command_name(record: &OperationRecord, about: &Provenance, first: Option<
     } else {
         state_edit(first).unwrap_or(command(record.kind))
     }
+}
+
+/// The failure of a command of this name whose steps have succeeded, and that has left a part of its request undone.
+pub(super) fn shortfall(name: &str) -> Failure {
+    let code = match name {
+        "apply" => ErrorCode::ValueDropped,
+        "destroy" => ErrorCode::DestroyIncomplete,
+        _ => ErrorCode::CannotRollBack,
+    };
+    Failure::new(code, format!("The {name} is incomplete."))
 }
 
 /// The state edit that an operation's first event names.
@@ -149,11 +186,13 @@ impl Searchable for SearchedCommand<'_> {
 }
 
 impl Operations {
-    /// The first `limit` of some operations that the principal may see, as commands without their updates.
+    /// The first `limit` of some operations that the principal may see, as commands without their updates. With
+    /// `stack`, each is [narrowed](CommandView::narrow_to) to that.
     pub fn listed<'a>(
         &'a self,
         principal: &'a Principal,
         mut found: Vec<OperationRecord>,
+        stack: Option<&'a str>,
         limit: usize,
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
@@ -165,7 +204,7 @@ impl Operations {
             let first_events = self.services.reader.first_events(&ids).await?;
             for record in found {
                 let first = first_events.get(&record.id);
-                let view = self.view(principal, record, first, false).await?;
+                let view = self.view(principal, record, first, Extent::Summary(stack)).await?;
                 commands.push(CommandView { updates: None, ..view });
             }
             Ok(CommandList { commands, more })
@@ -184,7 +223,7 @@ impl Operations {
         Box::pin(async move {
             let record = self.shown_record(principal, id).await?;
             let events = self.services.reader.events(id, 0, 1).await?;
-            self.view(principal, record, events.first(), true).await
+            self.view(principal, record, events.first(), Extent::Details).await
         })
     }
 
@@ -208,7 +247,7 @@ impl Operations {
 
     /// An operation with this first event, as a command.
     ///
-    /// Unless it is wanted `in_detail`, its plan and events are not read if it has done exactly what its provenance counts.
+    /// For the summary of a whole command, its plan and events are not read if it has done exactly what its provenance counts.
     /// That keeps lists fast.
     ///
     /// # Errors
@@ -218,18 +257,23 @@ impl Operations {
         principal: &'a Principal,
         record: OperationRecord,
         first: Option<&'a Event>,
-        in_detail: bool,
+        extent: Extent<'a>,
     ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
         Box::pin(async move {
             let about = Provenance::load(&*self.services.reader, &record.project, &record.id).await?;
             let state = self.command_state(&record).await?;
             let is_whole = follows(principal, &record);
+            let shown = shown_stacks(principal, &record).unwrap_or_default();
+            let (in_detail, part) = match extent {
+                Extent::Details => (true, None),
+                Extent::Summary(stack) => (false, stack.filter(|_| shown.len() > 1)),
+            };
             let is_as_planned = state == CommandState::Success
                 && is_whole
+                && part.is_none()
                 && record.failure.is_none()
                 && !about.has_conditions
                 && restored_apply(&record.id).is_none();
-            let shown = shown_stacks(principal, &record).unwrap_or_default();
             let mut view = CommandView {
                 name: command_name(&record, &about, first),
                 state,
@@ -256,6 +300,9 @@ impl Operations {
                 }
                 updates => ChangeCounts::from_updates(updates.as_deref().unwrap_or_default()),
             };
+            if let Some(stack) = part {
+                view.narrow_to(stack);
+            }
             Ok(view)
         })
     }
@@ -284,19 +331,12 @@ impl Operations {
         }
         if (view.record.is_incomplete || !left.is_empty()) && view.record.status == OperationStatus::Succeeded
         {
-            let code = match view.name {
-                "apply" => ErrorCode::ValueDropped,
-                "destroy" => ErrorCode::DestroyIncomplete,
-                _ => ErrorCode::CannotRollBack,
-            };
-            view.record
-                .failure
-                .get_or_insert(Failure::new(code, format!("The {} is incomplete.", view.name)));
+            view.record.failure.get_or_insert(shortfall(view.name));
             view.state = CommandState::Failed;
         }
         updates.extend(left.into_iter().map(|resource| ResourceUpdate::left(view.name, resource)));
         if matches!(view.state, CommandState::Failed | CommandState::Canceled) {
-            let parts = outcomes::stack_states(&plan, &updates, view.state);
+            let parts = outcomes::stack_states(&plan, view.record.status, &updates, view.state);
             for (stack, state) in &mut view.stacks {
                 *state = parts.get(stack.as_str()).copied().unwrap_or(view.state);
             }
@@ -312,7 +352,7 @@ impl Operations {
         Ok(())
     }
 
-    /// Whether the principal may see an operation, and it matches a query.
+    /// Whether the principal may see an operation, and it or its part in `stack` matches a query.
     ///
     /// # Errors
     /// The store fails.
@@ -321,6 +361,7 @@ impl Operations {
         principal: &'a Principal,
         query: &'a Query,
         record: &'a OperationRecord,
+        stack: Option<&'a str>,
     ) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
             let Some(stacks) = shown_stacks(principal, record) else { return Ok(false) };
@@ -328,10 +369,10 @@ impl Operations {
             // The record has neither the result of a restore, nor that of a part.
             let may_differ = || {
                 restored_apply(&record.id).is_some()
-                    || state != CommandState::Success && !follows(principal, record)
+                    || state != CommandState::Success && (stack.is_some() || !follows(principal, record))
             };
             if query.mentions("status") && record.status.is_final() && may_differ() {
-                state = self.view(principal, record.clone(), None, false).await?.state;
+                state = self.view(principal, record.clone(), None, Extent::Summary(stack)).await?.state;
             }
             Ok(query.passes(&SearchedCommand { record, stacks, state }))
         })
@@ -400,7 +441,7 @@ impl Operations {
         {
             if record.project == project
                 && follows(principal, &record)
-                && self.matches(principal, &query, &record).await?
+                && self.matches(principal, &query, &record, None).await?
             {
                 running.push(record);
             }

@@ -1,10 +1,13 @@
 //! Reading, following and canceling operations.
 
+mod announce;
 mod commands;
 mod outcomes;
 mod run_logs;
 
-pub use commands::{CancelSelector, CommandList, CommandQuery, CommandView, command_name};
+pub use announce::announce_end;
+pub(crate) use announce::announce_restore;
+pub use commands::{CancelSelector, CommandList, CommandQuery, CommandView, Extent};
 pub use outcomes::{ChangeCounts, CommandState, ResourceUpdate, UpdateState};
 
 use formwork_access::Authoriser;

@@ -7,7 +7,7 @@ use formwork_core_model::group::{LogKind, LogLine};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Condition, ErrorCode, Event, EventAction, EventStatus, NativeId, ObjectAction, ObjectChange,
-    OnFailure, OperationRecord, OperationStatus, Plan, RowId, RowRef, Step, StepId, TARGET_STACK, Timestamp,
+    OnFailure, OperationKind, OperationRecord, OperationStatus, Plan, RowId, RowRef, Step, StepId, TARGET_STACK, Timestamp,
 };
 use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::restore::{RestoreOutcome, RestoredResource};
@@ -127,6 +127,8 @@ pub struct ResourceUpdate {
     pub counts_as: Option<ObjectAction>,
     /// Whether reports show it.
     pub is_listed: bool,
+    /// Whether its step has only confirmed or recorded an object that needs no change.
+    pub is_untouched: bool,
     /// The state of the action.
     pub state: UpdateState,
     /// The provider's id of its object.
@@ -287,6 +289,9 @@ fn step_update(plan: &Plan, step: &Step, events: &[&Event], unstarted: UpdateSta
         operation: step.action_name(),
         counts_as: Provenance::counted_action(plan, step),
         is_listed: is_own_change(plan, step),
+        is_untouched: matches!(step.action, Action::NoOp | Action::Record)
+            && last.is_some_and(|event| event.status == EventStatus::Succeeded)
+            && !plan.is_data_source(&step.type_name),
         state,
         native_id: events.iter().rev().find_map(|event| event.native_id.clone()),
         error: last.and_then(|event| reason(event)).or_else(|| note(EventStatus::Skipped)),
@@ -366,9 +371,11 @@ fn object_updates(
     all
 }
 
-/// The state of each stack's part in an operation that has failed or was canceled, as `whole` says.
+/// The state of each stack's part in an operation that has failed or was canceled, as `whole` says. One that is only incomplete
+/// has the `status` of a success.
 pub(super) fn stack_states<'p>(
     plan: &'p Plan,
+    status: OperationStatus,
     updates: &[ResourceUpdate],
     whole: CommandState,
 ) -> BTreeMap<&'p str, CommandState> {
@@ -382,16 +389,20 @@ pub(super) fn stack_states<'p>(
         }
     }
     let has_failed = |own: &BTreeSet<UpdateState>| own.contains(&Failed) || own.contains(&Left);
-    // A failure outside the steps, such as that of a hook, may concern any stack.
-    let is_unclear = whole == CommandState::Failed && !states.values().any(has_failed);
+    let is_only_incomplete = status == OperationStatus::Succeeded;
+    // A failure outside the steps, such as that of a hook, may concern any stack. A destroy names all that it leaves in its own.
+    let is_unclear = whole == CommandState::Failed
+        && !states.values().any(has_failed)
+        && !(is_only_incomplete && plan.kind == OperationKind::Delete);
     // A target's failure counts for the stacks that it holds up.
     let is_of_target = states.iter().all(|(stack, own)| *stack == TARGET_STACK || !has_failed(own));
     let undoes = plan.restore == Some(RestoreRole::Apply)
         || plan.stacks.iter().any(|stack| stack.on_failure == OnFailure::RollBack);
+    let may_stand = !is_unclear && (is_only_incomplete || !undoes);
     let mut parts = BTreeMap::new();
     for stack in plan.stacks.iter().map(|stack| &*stack.key.name) {
         let own = states.remove(stack).unwrap_or_default();
-        let state = if !undoes && !is_unclear && own.iter().all(|state| matches!(state, Success | Unchanged))
+        let state = if may_stand && own.iter().all(|state| matches!(state, Success | Unchanged))
         {
             CommandState::Success
         } else if is_of_target || has_failed(&own) {
@@ -404,6 +415,20 @@ pub(super) fn stack_states<'p>(
         parts.insert(stack, state);
     }
     parts
+}
+
+/// The number of resources in each state. Those that needed no change count as `Unchanged`.
+pub(super) fn count_states(updates: &[ResourceUpdate]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for update in updates.iter().filter(|update| update.address.is_none()) {
+        let name = match update.state {
+            state if update.is_listed && state != UpdateState::Unchanged => state.as_str(),
+            _ if update.is_listed || update.is_untouched => "Unchanged",
+            _ => continue,
+        };
+        *counts.entry(name.to_owned()).or_insert(0) += 1;
+    }
+    counts
 }
 
 /// The numbers of the changes that were made and have not been undone, by action.

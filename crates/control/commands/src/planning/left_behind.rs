@@ -5,6 +5,7 @@ use crate::records::stacks::{inputs_digest, stack_labels, stacks_named};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, RowId};
+use formwork_deploy::shared::restore::RestoredResource;
 use formwork_forma_model::{Forma, Stack};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -59,8 +60,37 @@ pub(crate) async fn left_by_destroy(
                 .hint(format!("to delete the whole stack, run `{command}`")),
         );
     }
+    // Only the client can tell that a stack's file is gone. It excludes such a stack.
+    for (label, rows) in all.iter().filter(|(label, _)| !named.contains(label)) {
+        if !run.forma.selection.exclude.contains(&format!("{label}/*")) || !may_list(principal, plan, label) {
+            continue;
+        }
+        let count = untouched(rows, plan).len();
+        if count > 0 {
+            let message = format!("The forma of the stack `{label}` is gone. It keeps its {}", resources(count));
+            warnings.push(
+                warning(ErrorCode::BlockedDeletion, run.forma, None, message)
+                    .refined(ErrorCode::DestroyIncomplete)
+                    .hint(format!("to delete it, run `{}`", destroy_command(label, run.project_id))),
+            );
+        }
+    }
     warnings.extend(undeclared_by_files(services, principal, run, plan).await?);
     Ok(warnings)
+}
+
+/// The `own` rows that stay in the stacks of a destroy's plan.
+pub(crate) fn left_resources(all: &[(String, Vec<Row>)], own: &BTreeSet<RowId>, plan: &Plan) -> Vec<RestoredResource> {
+    let mut left = Vec::new();
+    for (label, rows) in all.iter().filter(|(label, _)| plan.stacks.iter().any(|stack| *stack.key.name == **label)) {
+        let staying = untouched(rows, plan).into_iter().filter(|row| own.contains(&row.id));
+        left.extend(staying.map(|row| RestoredResource::left(label, row, "another forma or other variables may declare it")));
+    }
+    left
+}
+
+fn may_list(principal: &Principal, plan: &Plan, label: &str) -> bool {
+    authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
 }
 
 /// [`undeclared_stacks`] for each file of a forma. A stack that has moved from one of them
@@ -121,8 +151,7 @@ async fn undeclared_stacks(
                 .as_deref()
                 .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
         });
-        if (similar.is_none() && record.doc.source_inputs != digest)
-            || !authorise::may(principal, &stack_request("stacks:ListStacks", &plan.project, label))
+        if (similar.is_none() && record.doc.source_inputs != digest) || !may_list(principal, plan, label)
         {
             continue;
         }

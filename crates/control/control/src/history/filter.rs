@@ -5,7 +5,7 @@ use super::objects::ObjectTrail;
 use formwork_access::authorise;
 use formwork_access::operations::{follows, shown_stacks};
 use formwork_access::stacks::{LIST, PLAN, stack_request};
-use formwork_commands::operations::{CommandList, CommandQuery, Operations};
+use formwork_commands::operations::{CommandList, CommandQuery, Extent, Operations};
 use formwork_commands::records::selection::{SelectedOperations, covers_formation};
 use formwork_commands::records::stacks::visible_stacks;
 use formwork_commands::state::objects::find_shown_objects;
@@ -30,7 +30,7 @@ pub struct HistoryFilter {
     pub since: Option<Timestamp>,
     /// Only those that began before this time.
     pub until: Option<Timestamp>,
-    /// Only those on the stack or formation of this name.
+    /// Only those on the stack or formation of this name, each with the state and the changes of its part there.
     pub stack: Option<String>,
     /// Only those that changed this resource: `LABEL`, `STACK/LABEL`, `STACK/TYPE/LABEL` or `CALL/ADDRESS`.
     pub resource: Option<String>,
@@ -97,7 +97,7 @@ impl History {
                     if !shown_stacks(principal, &record).is_some_and(is_shown)
                         || !rows.is_empty()
                             && !self.has_changed(principal, &record, &rows, trail.as_mut()).await?
-                        || !self.operations.matches(principal, &query, &record).await?
+                        || !self.operations.matches(principal, &query, &record, stack).await?
                         || !selected.covers(&record).await?
                     {
                         continue;
@@ -116,7 +116,7 @@ impl History {
                     }
                 }
             }
-            self.operations.listed(principal, found, limit).await
+            self.operations.listed(principal, found, stack, limit).await
         })
     }
 
@@ -143,7 +143,7 @@ impl History {
         rows: &[Row],
         trail: Option<&mut ObjectTrail>,
     ) -> Result<bool, ControlError> {
-        let updates = self.operations.view(principal, record.clone(), None, false).await?.updates;
+        let updates = self.operations.view(principal, record.clone(), None, Extent::Summary(None)).await?.updates;
         if let Some(updates) = &updates {
             let is_own = |id: &RowId| rows.iter().any(|row| row.id == *id);
             if !updates

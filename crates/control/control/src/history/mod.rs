@@ -1,6 +1,5 @@
 //! The history: operations with their circumstances and their plans, and the origin of each property.
 
-mod announce;
 mod blame;
 mod filter;
 mod later_secrets;
@@ -8,7 +7,6 @@ mod object_blame;
 mod objects;
 mod unindexed;
 
-pub(crate) use announce::announce_end;
 pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 

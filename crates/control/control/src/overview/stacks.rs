@@ -319,7 +319,7 @@ impl Overview {
         let distinct: BTreeMap<&OperationId, &OperationRecord> =
             last.values().map(|record| (&record.id, record)).collect();
         let records = distinct.into_values().cloned().collect();
-        let listed = self.operations.listed(principal, records, usize::MAX).await?.commands;
+        let listed = self.operations.listed(principal, records, None, usize::MAX).await?.commands;
         let commands: BTreeMap<_, _> = listed.iter().map(|command| (&command.record.id, command)).collect();
         let part = |stack: &VisibleStack| {
             let command = commands.get(&last.get(&stack.id)?.id)?;

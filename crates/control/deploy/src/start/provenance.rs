@@ -3,7 +3,7 @@
 use crate::approval::ReviewRecord;
 use crate::prepare::PreparedPlan;
 use crate::shared::history::{Provenance, StartedIn};
-use crate::shared::restore::{RestoreOutcome, RestoredResource};
+use crate::shared::restore::RestoredResource;
 use crate::shared::steps::stack_name;
 use formwork_core_model::{Condition, Diagnostic, ErrorCode, Path, Row, Subject, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
@@ -37,6 +37,7 @@ pub(super) fn provenance(
         report.commit_url = None;
         report.dirty = planned.dirty;
     }
+    let left = shortfalls(prepared).filter_map(|warning| left_resource(prepared, warning));
     let is_own = own.project == report.project && own.environment == report.environment;
     Provenance {
         person,
@@ -57,7 +58,7 @@ pub(super) fn provenance(
         has_conditions: prepared.plan.steps.iter().any(|step| {
             step.when != Condition::Always && Provenance::counted_action(&prepared.plan, step).is_some()
         }),
-        left: shortfalls(prepared).filter_map(|warning| left_resource(prepared, warning)).collect(),
+        left: left.chain(notes.left.iter().cloned()).collect(),
     }
 }
 
@@ -73,14 +74,5 @@ fn left_resource(prepared: &PreparedPlan, warning: &Diagnostic) -> Option<Restor
         _ => !is_target_stack(&row.stack) && warning.path == Path::of(["resources", row.label.as_str()]),
     };
     let row = prepared.rows.iter().find(is_named)?;
-    Some(RestoredResource {
-        stack: stack_name(&prepared.plan, &row.stack).to_owned(),
-        type_name: row.type_name.to_string(),
-        label: row.label.to_string(),
-        outcome: RestoreOutcome::NotRestored,
-        reason: Some(warning.message.clone()),
-        not_checked: Vec::new(),
-        lasting_effect: false,
-        keeps_data: false,
-    })
+    Some(RestoredResource::left(stack_name(&prepared.plan, &row.stack), row, &warning.message))
 }

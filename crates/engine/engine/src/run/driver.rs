@@ -407,6 +407,7 @@ impl Driver {
             rows: &rows,
             status,
             failure,
+            events: &batch.events,
             stacks: self.operation.stack_outcomes(),
             done: self.plan.steps.iter().map(|step| self.operation.is_done(step)).collect(),
             was_resumed: self.start_mode != StartMode::Start,

@@ -5,7 +5,7 @@
 use crate::Reach;
 use async_trait::async_trait;
 use formwork_core_model::{
-    Action, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step, Timestamp,
+    Action, Event, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step, Timestamp,
 };
 use formwork_engine_core::StackOutcome;
 use formwork_store_core::{ObjectWrite, StoreError};
@@ -58,6 +58,8 @@ pub struct Ending<'a> {
     pub status: OperationStatus,
     /// Why it failed.
     pub failure: Option<&'a Failure>,
+    /// Its last events, which are not stored yet.
+    pub events: &'a [Event],
     /// The stacks whose work stands although it failed.
     pub(crate) stacks: BTreeMap<StackId, StackOutcome>,
     /// Whether each step has succeeded, by its index.

@@ -45,7 +45,7 @@ const SINCE: Parameter =
 const UNTIL: Parameter =
     Parameter { name: "until", kind: "string", doc: "Only those that began before this RFC 3339 time." };
 const STACK: Parameter =
-    Parameter { name: "stack", kind: "string", doc: "Only those on the stack or formation of this name." };
+    Parameter { name: "stack", kind: "string", doc: "Only those on the stack or formation of this name, each with the state and the changes of its part there." };
 const RESOURCE: Parameter = Parameter {
     name: "resource",
     kind: "string",
@@ -99,7 +99,11 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         if query.text(QUERY.name).is_some() {
             return Err(ApiFailure::validation("Pass either `id` or `query`, not both"));
         }
-        return show(State(app), Caller(principal), Id(id.to_owned())).await;
+        let mut command = app.control.operations.command(&principal, &id.into()).await?;
+        if let Some(stack) = query.text(STACK.name) {
+            command.narrow_to(stack);
+        }
+        return statuses(&app, &principal, &[command], false).await;
     }
     let asked = CommandQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -143,6 +147,7 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
         details.name = Some(command.name.to_owned());
         let states = command.stacks.iter().map(|(stack, state)| (stack.clone(), state.as_str().to_owned()));
         details.stack_states = states.collect();
+        details.resource_counts = command.resource_counts();
         let ChangeCounts { resources: changes, objects: object_changes } = command.changes.clone();
         details.provenance = about.map(|about| provenance(Provenance { changes, object_changes, ..about }));
         crate::plan_views::merge(&mut answer["Commands"][at], &details);

@@ -3,6 +3,7 @@
 
 use super::Restorer;
 use super::comparison::{After, Baseline, Expectation};
+use crate::operations::announce_restore;
 use crate::records::stacks::labels_of;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
@@ -69,7 +70,8 @@ impl Restorer {
                 report
                     .resources
                     .sort_by(|left, right| (&left.stack, &left.label).cmp(&(&right.stack, &right.label)));
-                ReportDoc::complete(&*self.store, &apply.id, report.resources).await?;
+                let deliveries = announce_restore(&self.services, &apply.id, &report.resources).await?;
+                ReportDoc::complete(&*self.store, &apply.id, report.resources, deliveries).await?;
             }
         })
     }

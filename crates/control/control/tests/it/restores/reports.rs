@@ -289,6 +289,15 @@ async fn check_lists(bench: &Bench, command: &CommandView, context: &str) {
     let facts = |view: &CommandView| (view.record.id.clone(), view.stacks.clone(), view.changes.clone());
     assert_eq!(facts(&listed), facts(command), "the history of {context}");
 
+    let mut counted = 0;
+    for (stack, state) in &command.stacks {
+        let filter = HistoryFilter { stack: Some(stack.clone()), ..HistoryFilter::default() };
+        let part = bench.history(admin, "", filter).await.remove(0);
+        assert_eq!((&part.record.id, part.state), (&command.record.id, *state), "`{stack}` in {context}");
+        counted += part.changes.resources.values().sum::<usize>();
+    }
+    assert_eq!(counted, command.changes.resources.values().sum::<usize>(), "the parts of {context}");
+
     let failed = bench.failed_stacks().await;
     for stack in bench.world.control.overview.stacks(admin, None).await.unwrap() {
         let Some(state) = command.stacks.get(&stack.name) else { continue };

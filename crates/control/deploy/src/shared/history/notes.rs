@@ -2,6 +2,7 @@
 
 use super::leaves;
 use crate::shared::working_directory::WorkingDirectory;
+use crate::shared::restore::RestoredResource;
 use formwork_core_model::{
     Json, OperationId, Path, Plan, PlanHash, RowId, SourceMap, SourceRange, Step, StepId,
 };
@@ -44,6 +45,9 @@ pub struct Notes {
     #[serde(skip)]
     pub applied_as: Option<PlanHash>,
     pub rollback_to: Option<OperationId>,
+    /// The resources that a destroy leaves in its stacks, although its file has applied them.
+    #[serde(skip)]
+    pub left: Vec<RestoredResource>,
     /// The generator, as `STACK/LABEL`, if the plan is only its rotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotates: Option<String>,

@@ -5,7 +5,7 @@ use super::RestoreNote;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
     Action, Diagnostic, Entry, JournalEntry, Json, OperationId, OperationRecord, OperationStatus, Outcome,
-    Plan, Sealed, StepId, Subject,
+    Plan, Row, Sealed, StepId, Subject,
 };
 use formwork_services::error::ControlError;
 use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store};
@@ -73,6 +73,25 @@ pub struct RestoredResource {
 }
 
 impl RestoredResource {
+    /// A resource that a plan cannot bring to the requested state.
+    pub fn left(stack: &str, row: &Row, reason: &str) -> Self {
+        Self {
+            stack: stack.to_owned(),
+            type_name: row.type_name.to_string(),
+            label: row.label.to_string(),
+            outcome: RestoreOutcome::NotRestored,
+            reason: Some(reason.to_owned()),
+            not_checked: Vec::new(),
+            lasting_effect: false,
+            keeps_data: false,
+        }
+    }
+
+    /// Whether its outcome leaves the restore complete.
+    pub fn is_settled(&self) -> bool {
+        self.outcome.is_undone() || self.outcome == RestoreOutcome::Kept && self.keeps_data
+    }
+
     /// Adds a clause to its reason.
     pub fn add_reason(&mut self, clause: &str) {
         let earlier = self.reason.take().map(|reason| format!("{}; ", reason.trim_end_matches('.')));
@@ -147,11 +166,12 @@ impl ReportDoc {
         Self { skipped: Some(reason.into()), ..Self::default() }
     }
 
-    /// Stores the outcomes that reads have shown, unless another process was first.
+    /// Stores the outcomes that reads have shown, with these further writes, unless another process was first.
     pub async fn complete(
         store: &dyn Store,
         apply: &OperationId,
         resources: Vec<RestoredResource>,
+        writes: Vec<ObjectWrite>,
     ) -> Result<(), ControlError> {
         let id = Self::id_of(apply);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -160,6 +180,9 @@ impl ReportDoc {
             {
                 stored.doc.completed = Some(resources);
                 ObjectWrite::Update(stored.doc.change(&stored.original)).apply(tx)?;
+                for write in writes {
+                    write.apply(tx)?;
+                }
             }
             Ok(Json::Null)
         });
@@ -226,9 +249,7 @@ pub async fn report_of(
     }
     let resources: Vec<RestoredResource> =
         completed.unwrap_or_else(|| entries.into_iter().map(|entry| entry.resource).collect());
-    let is_complete = resources.iter().all(|resource| {
-        resource.outcome.is_undone() || resource.outcome == RestoreOutcome::Kept && resource.keeps_data
-    });
+    let is_complete = resources.iter().all(RestoredResource::is_settled);
     let status = if is_complete { RestoreStatus::Restored } else { RestoreStatus::Incomplete };
     Ok(Some(RestoreReport { status, operation_id, reason: None, resources, baseline }))
 }

@@ -56,7 +56,8 @@ async fn operations_and_reviews_reach_only_subscribers_who_ask_and_may_see() {
     );
     let signature = hmac_hex(webhook["secret"].as_str().expect("a secret"), &done.text);
     assert_eq!(done.header("x-soat-signature"), format!("sha256={signature}"));
-    assert!(of("stacks.operation.failed").body["data"]["error_code"].is_string());
+    let failed = &of("stacks.operation.failed").body["data"];
+    assert!(failed["error_code"].is_string() && failed["changes"] == json!({}), "{failed}");
     assert_eq!(of("stacks.review.submitted").body["resource_id"], review["id"]);
     assert!(seen.iter().all(|request| !request.text.contains(VALUE)));
 }
