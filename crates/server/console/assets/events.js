@@ -11,7 +11,7 @@ const RETRY_MILLISECONDS = 1000;
  * @param {string} id @param {AbortSignal} signal @param {() => void} onChange
  */
 export function follow(id, signal, onChange) {
-  const stream = { events: /** @type {OperationEvent[]} */ ([]), isLost: false, isHidden: false, hasEnded: false };
+  const stream = { events: /** @type {OperationEvent[]} */ ([]), isLost: false, isHidden: false };
   const last = () => stream.events.at(-1)?.sequence ?? 0;
   /** @type {EventSource | undefined} */
   let source;
@@ -30,7 +30,6 @@ export function follow(id, signal, onChange) {
     });
     source.addEventListener("end", () => {
       source?.close();
-      stream.hasEnded = true;
       onChange();
     });
     // The browser gives up for good on an error status, such as a proxy's 502, so this reconnects by itself.
@@ -38,7 +37,7 @@ export function follow(id, signal, onChange) {
       // A stream does not tell its status. If the login has ended, this request leads to the sign-in page.
       if (source?.readyState === EventSource.CLOSED) {
         const asked = ifVisible(get(route`operations/${id}/events`, { limit: 1 }));
-        asked.then((page) => (stream.isHidden = !page)).catch(() => {});
+        asked.then((page) => (stream.isHidden = !page)).then(onChange, () => {});
       }
       source?.close();
       stream.isLost = true;

@@ -84,7 +84,10 @@ export const period = () => ({ since: startOf(param("since"), 0), until: startOf
 
 export const periodFields = () => [field("From", "since", "date"), field("To", "until", "date")];
 
-/** The change of a resource that took effect in an operation. @param {string} id @param {string} name Its label or address. */
+/**
+ * The change of a resource that took effect in an operation; `null` if it had none, and `undefined` if the plan does not show it.
+ * @param {string} id @param {string} name Its label or address.
+ */
 async function loadChange(id, name) {
   const [answer, found] = await Promise.all(["plan", "status"].map((part) => ifVisible(get(route`commands/${id}/${part}`))));
   /** @type {Update[]} */
@@ -92,10 +95,11 @@ async function loadChange(id, name) {
   const isNamed = (/** @type {Update} */ it) =>
     [it.ResourceLabel, `${it.StackName}/${it.ResourceLabel}`, `${it.StackName}/${it.ResourceType}/${it.ResourceLabel}`].includes(name);
   const done = updates.find((it) => isNamed(it) && it.State === "Success");
+  if (!done) return null;
   /** @type {Change[]} */
   const changes = answer?.plan.changes ?? [];
   return changes.find(
-    (it) => it.logical_id === done?.ResourceLabel && it.resource_type === done.ResourceType && (it.stack ?? done.StackName) === done.StackName,
+    (it) => it.logical_id === done.ResourceLabel && it.resource_type === done.ResourceType && (it.stack ?? done.StackName) === done.StackName,
   );
 }
 
@@ -108,7 +112,8 @@ async function loadLastValues(commands, name) {
   let isDeleted = false;
   for (const { CommandId: id } of commands.slice(0, SEARCHED_FOR_VALUES)) {
     const change = await loadChange(id, name);
-    if (!change) continue;
+    if (change === null) continue;
+    if (!change) break;
     isDeleted ||= change.action === "delete";
     if (!isDeleted) break;
     if (change.diff) {

@@ -96,11 +96,13 @@ export async function operationScreen({ id }) {
   return { title: titleOf(command), view: () => frame(command, "plan", body()), filtersLocally: true };
 }
 
-/** A resource with its stack, linked to its history, which outlives it. A target has neither. @param {Update} update */
-function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: label, Address: address }) {
-  if (stack.startsWith("$")) return html`<span class="name">${clean(label)}</span><div class="quiet">${clean(type)}</div>`;
-  return html`<a class="name" href=${href("history", { stack, resource: address ? `${stack}/${label}` : `${stack}/${type}/${label}` })}>${clean(label)}</a>
-    <div class="quiet">${clean(`${type} · in stack ${stack}`)}</div>`;
+/** A resource with its stack, linked to its history, which outlives it. A target has neither, and a create that never began has no history. @param {Update} update */
+function resourceView({ StackName: stack, ResourceType: type, ResourceLabel: label, Address: address, Operation, StartedAt }) {
+  const isTarget = stack.startsWith("$");
+  const history = href("history", { stack, resource: address ? `${stack}/${label}` : `${stack}/${type}/${label}` });
+  const hasHistory = !isTarget && (Operation !== "create" || address || StartedAt);
+  return html`${hasHistory ? html`<a class="name" href=${history}>${clean(label)}</a>` : html`<span class="name">${clean(label)}</span>`}
+    <div class="quiet">${clean(isTarget ? type : `${type} · in stack ${stack}`)}</div>`;
 }
 
 /** @param {Update} update */

@@ -167,9 +167,9 @@ export async function resourceScreen(visit) {
   const neighbours = entry && !isObject ? await loadNeighbours(entry) : [];
   const check = () =>
     action.run(async () => {
-      // A sync stores its result. If it is not permitted or reads nothing, a live read gives the result or the reason.
+      // A sync stores its result. If it is not permitted or may have missed it, a live read gives the result or the reason.
       const sync = await ifVisible(synchronize({ stack, label: isObject ? title.split("/")[0] : title }));
-      const latest = await getInProject("blame", { address, live: !sync?.checked });
+      const latest = await getInProject("blame", { address, live: !sync?.checked || sync.failed + sync.skipped > 0 });
       if (entry && !latest.live) latest.drift ??= await loadDrift(entry);
       blame = latest;
     });

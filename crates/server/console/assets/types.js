@@ -92,7 +92,8 @@
  */
 /**
  * @typedef {{StackName: string, ResourceType: string, ResourceLabel: string, Operation: string, State: string,
- *   Address?: string, ErrorMessage?: string, StateMessage?: string, CurrentAttempt?: number, Duration?: number}} Update
+ *   Address?: string, ErrorMessage?: string, StateMessage?: string, CurrentAttempt?: number, StartedAt?: string,
+ *   Duration?: number}} Update
  */
 /**
  * @typedef {{CommandId: string, Command: string, Name: string, Source: string, Subject: string, State: string,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { button, loaded, sees } from "./browser.mjs";
-import { file } from "./world.mjs";
+import { PASSWORD, file } from "./world.mjs";
 
 /** @import { Page } from "playwright-core" */
 
@@ -91,6 +91,13 @@ export const TESTS = {
     await browser.open("bob", `operations/${failed.CommandId}`);
     assert.match(await fact(page, "Stacks").innerText(), /docs\s+Success\s+faq\s+Failed/);
     await browser.inspectBoth(page, "operation-two-stacks");
+
+    const { id } = await world.api("users", { username: "dora", password: PASSWORD, role: "user" });
+    const statement = [{ effect: "Allow", action: ["stacks:ListStacks"], resource: ["srn:*:stack:faq"] }];
+    await world.run(["attach-user-policies", id, "--policy-id", (await world.api("policies", { document: { statement } })).id]);
+    const part = await browser.open("dora", `operations/${failed.CommandId}?show=events`);
+    await sees(part, "The events are not available");
+    assert.equal(await part.getByText("Reconnecting").count(), 0);
   },
 
   async "the commands of the drift page edit the code and end the drift"(world, browser) {
