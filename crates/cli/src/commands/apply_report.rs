@@ -195,7 +195,8 @@ impl ApplyReport {
         // A failure outside the steps, such as that of a hook, may concern any stack.
         let mut updates = command.resource_updates.iter().flatten();
         let has_failed_step = updates.any(|update| matches!(update.state.as_str(), "Failed" | "Left"));
-        self.is_stopped = shortfall.is_none() && (self.undoes || command.state != "Failed" || !has_failed_step);
+        self.is_stopped =
+            shortfall.is_none() && (self.undoes || command.state != "Failed" || !has_failed_step);
         for own in &mut self.stacks {
             let state = own.stack.as_ref().and_then(|stack| details.stack_states.get(stack));
             own.outcome = match (own.outcome, state.map(String::as_str)) {

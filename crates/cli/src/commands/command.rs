@@ -97,11 +97,16 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
 
 /// Replaces each command of a list with its current, detailed state, or with that of its part in `stack`. It edits the JSON itself, so that
 /// machine output keeps the members that this version does not know.
-pub(super) async fn fetch_details(session: &Session, found: &mut Value, stack: Option<&str>) -> Result<(), CommandError> {
+pub(super) async fn fetch_details(
+    session: &Session,
+    found: &mut Value,
+    stack: Option<&str>,
+) -> Result<(), CommandError> {
     for (at, command) in decode::<CommandStatuses>(found)?.commands.iter().enumerate() {
         let mut query = vec![("id", command.command_id.as_str())];
         query.extend(stack.map(|stack| ("stack", stack)));
-        let mut one = send_request(session, HttpMethod::Get, "/commands/status", &query, None, &Arc::default()).await?;
+        let mut one =
+            send_request(session, HttpMethod::Get, "/commands/status", &query, None, &Arc::default()).await?;
         found["Commands"][at] = one["Commands"][0].take();
     }
     Ok(())

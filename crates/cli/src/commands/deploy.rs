@@ -19,7 +19,9 @@ use crate::ui::progress::{Ending, NextStep, Progress};
 use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
-use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem, TransportError};
+use formwork_api::{
+    ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem, TransportError,
+};
 use formwork_client::session::{Involvement, Planned};
 use formwork_core_model::{ErrorCode, OperationKind, ProjectId};
 use formwork_diagnostics::clean;
@@ -134,7 +136,9 @@ async fn follow_deploy(
     }
     let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} update-formation --formation-id {formation}{retry_arguments}", hint::program());
-    let Some(outcomes) = follow_formation(session, &operation, &next).await? else { return Ok(Exit::Interrupted) };
+    let Some(outcomes) = follow_formation(session, &operation, &next).await? else {
+        return Ok(Exit::Interrupted);
+    };
     let path = format!("/formations/{}", Client::segment(&formation));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
@@ -256,7 +260,9 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     }
     let OperationAccepted { operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} delete-formation --formation-id {}", hint::program(), arguments.formation.get());
-    let Some(outcomes) = follow_formation(session, &operation, &next).await? else { return Ok(Exit::Interrupted) };
+    let Some(outcomes) = follow_formation(session, &operation, &next).await? else {
+        return Ok(Exit::Interrupted);
+    };
     if outcomes.is_success() {
         json::print(&json!(DeleteResult { success: true, error: outcomes.command.error }))?;
         return Ok(Exit::Done);
@@ -274,7 +280,9 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
 
 /// Follows an operation that was started elsewhere.
 pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<Exit, CommandError> {
-    let Some(outcomes) = follow_to_end(session, operation.get(), None, &[]).await? else { return Ok(Exit::Interrupted) };
+    let Some(outcomes) = follow_to_end(session, operation.get(), None, &[]).await? else {
+        return Ok(Exit::Interrupted);
+    };
     let path = format!("/operations/{}", Client::segment(operation.get()));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
@@ -314,7 +322,10 @@ pub(super) async fn follow_to_end(
 pub(super) async fn follow_restore(session: &Session, operation: &str) -> Result<Option<Exit>, CommandError> {
     let mut progress = Progress::new(session.progress());
     progress.note("restoring the state from before the apply");
-    Ok(follow_with(progress, session, operation, Involvement::Started, None).await?.is_none().then_some(Exit::Interrupted))
+    Ok(follow_with(progress, session, operation, Involvement::Started, None)
+        .await?
+        .is_none()
+        .then_some(Exit::Interrupted))
 }
 
 /// [`follow_to_end`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.

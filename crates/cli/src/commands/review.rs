@@ -455,7 +455,8 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
         return Err(CommandError::Argument("the review was not applied".to_owned()));
     }
     let planned = review.answer.as_ref().and_then(|answer| decode::<FormaResult>(answer).ok());
-    let warnings = planned.filter(|planned| shortfall(&planned.plan).is_some()).map(|planned| planned.plan.warnings);
+    let warnings =
+        planned.filter(|planned| shortfall(&planned.plan).is_some()).map(|planned| planned.plan.warnings);
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     if let Some(warnings) = &warnings {

@@ -131,14 +131,19 @@ pub(in crate::commands) async fn load_as_applied(
 }
 
 /// The environment's stacks whose files are gone and that no member declares, each with that file.
-async fn stacks_without_file(session: &Session, project_id: Option<&String>, members: &[Member]) -> Vec<(String, String)> {
+async fn stacks_without_file(
+    session: &Session,
+    project_id: Option<&String>,
+    members: &[Member],
+) -> Vec<(String, String)> {
     let context = context();
     let Ok(Some(project)) = context.project() else { return Vec::new() };
-    let stacks = applied_outputs::of_all(session, project_id.map(String::as_str)).await.into_iter().filter(|stack| {
-        stack.source_project.as_deref() == Some(project.id())
-            && stack.source_environment.as_deref() == project.environment()
-            && !members.iter().any(|member| member.stacks.contains(&stack.stack))
-    });
+    let stacks =
+        applied_outputs::of_all(session, project_id.map(String::as_str)).await.into_iter().filter(|stack| {
+            stack.source_project.as_deref() == Some(project.id())
+                && stack.source_environment.as_deref() == project.environment()
+                && !members.iter().any(|member| member.stacks.contains(&stack.stack))
+        });
     let with_files = stacks.filter_map(|stack| Some((stack.stack, stack.source_file?)));
     with_files.filter(|(_, file)| !project.path().with_file_name(file).exists()).collect()
 }
@@ -146,11 +151,11 @@ async fn stacks_without_file(session: &Session, project_id: Option<&String>, mem
 /// Warns of those. A pattern no longer matches their files, so nothing else would tell.
 async fn warn_of_deleted_formae(session: &Session, project_id: Option<&String>, members: &[Member]) {
     for (stack, file) in stacks_without_file(session, project_id, members).await {
-            let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack));
-            notice::warn(&format!(
-                "the stack `{stack}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
-                hint::run(&(destroy + &super::project_flag(project_id)))
-            ));
+        let destroy = format!("{} destroy --stack {}", hint::program(), shell_word(&stack));
+        notice::warn(&format!(
+            "the stack `{stack}` stays as it is, although its forma `{file}` is gone. To delete it, {}",
+            hint::run(&(destroy + &super::project_flag(project_id)))
+        ));
     }
 }
 
@@ -160,7 +165,8 @@ pub(super) async fn load_for_destroy(
     arguments: &FormaDestroy,
 ) -> Result<Evaluated, CommandError> {
     let input = AllInput { destroys: true, ..input(&arguments.forma) };
-    let mut loaded = load_as_applied(session, input, arguments.project_id.as_ref(), arguments.take_over).await?;
+    let mut loaded =
+        load_as_applied(session, input, arguments.project_id.as_ref(), arguments.take_over).await?;
     if input.from.is_none() && arguments.only.is_empty() {
         let left = stacks_without_file(session, arguments.project_id.as_ref(), &loaded.members).await;
         loaded.evaluated.forma.selection.exclude.extend(left.iter().map(|(stack, _)| format!("{stack}/*")));

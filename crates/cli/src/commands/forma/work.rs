@@ -107,11 +107,7 @@ impl StartedRequest {
             let changed = plan_stacks::changed(&planned.plan);
             stacks.retain(|stack| changed.contains(stack.as_str()));
         }
-        Self {
-            response,
-            stacks,
-            planned: PlannedStacks::from_plan(&planned.plan),
-        }
+        Self { response, stacks, planned: PlannedStacks::from_plan(&planned.plan) }
     }
 }
 
@@ -605,7 +601,11 @@ impl PlanWorkflow<'_> {
             crate::commands::command::print_detailed(session, operation).await?;
         }
         // An operation comes with its whole plan and all its events, so fetch it only if some of it is needed.
-        if outcomes.command.error.is_none() && outcomes.is_success() && !machine && !matches!(self.route, Route::Formation(_)) {
+        if outcomes.command.error.is_none()
+            && outcomes.is_success()
+            && !machine
+            && !matches!(self.route, Route::Formation(_))
+        {
             self.print_outputs(session, request, &stacks, None).await;
             return Ok(report.settle(session, &outcomes));
         }

@@ -86,7 +86,12 @@ pub(crate) enum NextStep<'a> {
 /// How the view ends.
 pub(crate) enum Ending<'a> {
     /// The operation has ended. `is_success` and `counts` are from its record of outcomes. `next` is suggested if it failed.
-    Over { end: &'a OperationEnd, is_success: bool, counts: &'a BTreeMap<String, usize>, next: Option<NextStep<'a>> },
+    Over {
+        end: &'a OperationEnd,
+        is_success: bool,
+        counts: &'a BTreeMap<String, usize>,
+        next: Option<NextStep<'a>>,
+    },
     /// The user stopped following the operation, which continues in the server.
     Detached { operation: &'a str, program: &'a str },
     /// The user ended the process that was running the operation.
@@ -323,7 +328,9 @@ impl Progress {
             return;
         }
         match ending {
-            Ending::Over { end, is_success, counts, next } => self.print_summary(end, *is_success, &tally(counts), *next),
+            Ending::Over { end, is_success, counts, next } => {
+                self.print_summary(end, *is_success, &tally(counts), *next)
+            }
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
                 "exiting: operation {operation} is interrupted; to end it, repeat the command or run `cancel`"
             ))),
@@ -336,7 +343,13 @@ impl Progress {
     }
 
     /// Prints an ended operation's duration and counts. After a failure, the failed steps and the advice follow.
-    fn print_summary(&mut self, end: &OperationEnd, is_success: bool, counts: &str, next: Option<NextStep<'_>>) {
+    fn print_summary(
+        &mut self,
+        end: &OperationEnd,
+        is_success: bool,
+        counts: &str,
+        next: Option<NextStep<'_>>,
+    ) {
         let took = seconds(self.started.elapsed());
         if end.status == OperationStatus::Succeeded {
             if is_success {
@@ -451,7 +464,8 @@ fn tally(counts: &BTreeMap<String, usize>) -> String {
         ("NotStarted", "not started"),
         ("Unchanged", "unchanged"),
     ];
-    let parts = words.into_iter().filter_map(|(state, words)| Some(format!("{} {words}", counts.get(state)?)));
+    let parts =
+        words.into_iter().filter_map(|(state, words)| Some(format!("{} {words}", counts.get(state)?)));
     let parts: Vec<_> = parts.collect();
     if parts.is_empty() { "no resources".to_owned() } else { parts.join(" · ") }
 }

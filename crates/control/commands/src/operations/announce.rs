@@ -59,8 +59,13 @@ async fn announce(
         CommandState::Success => ("stacks.operation.succeeded", "Succeeded"),
         _ => ("stacks.operation.failed", state.as_str()),
     };
-    let event =
-        work::Event { project, name, resource_type: "operation", resource_id: id.as_str(), data: &Json::Null };
+    let event = work::Event {
+        project,
+        name,
+        resource_type: "operation",
+        resource_id: id.as_str(),
+        data: &Json::Null,
+    };
     let audience = notifier.audience(event, at).await?;
     if audience.is_empty() {
         return Ok(Vec::new());

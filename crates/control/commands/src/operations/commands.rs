@@ -135,7 +135,11 @@ fn command(kind: OperationKind) -> &'static str {
 }
 
 /// The name of an operation with this first event: `apply`, `destroy`, `rollback`, `rotate`, `restore` or a state edit.
-pub(super) fn command_name(record: &OperationRecord, about: &Provenance, first: Option<&Event>) -> &'static str {
+pub(super) fn command_name(
+    record: &OperationRecord,
+    about: &Provenance,
+    first: Option<&Event>,
+) -> &'static str {
     if about.rollback_to.is_some() {
         "rollback"
     } else if about.rotates.is_some() {

@@ -7,7 +7,8 @@ use formwork_core_model::group::{LogKind, LogLine};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Condition, ErrorCode, Event, EventAction, EventStatus, NativeId, ObjectAction, ObjectChange,
-    OnFailure, OperationKind, OperationRecord, OperationStatus, Plan, RowId, RowRef, Step, StepId, TARGET_STACK, Timestamp,
+    OnFailure, OperationKind, OperationRecord, OperationStatus, Plan, RowId, RowRef, Step, StepId,
+    TARGET_STACK, Timestamp,
 };
 use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::restore::{RestoreOutcome, RestoredResource};
@@ -402,8 +403,7 @@ pub(super) fn stack_states<'p>(
     let mut parts = BTreeMap::new();
     for stack in plan.stacks.iter().map(|stack| &*stack.key.name) {
         let own = states.remove(stack).unwrap_or_default();
-        let state = if may_stand && own.iter().all(|state| matches!(state, Success | Unchanged))
-        {
+        let state = if may_stand && own.iter().all(|state| matches!(state, Success | Unchanged)) {
             CommandState::Success
         } else if is_of_target || has_failed(&own) {
             whole

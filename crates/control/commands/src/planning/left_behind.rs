@@ -67,7 +67,8 @@ pub(crate) async fn left_by_destroy(
         }
         let count = untouched(rows, plan).len();
         if count > 0 {
-            let message = format!("The forma of the stack `{label}` is gone. It keeps its {}", resources(count));
+            let message =
+                format!("The forma of the stack `{label}` is gone. It keeps its {}", resources(count));
             warnings.push(
                 warning(ErrorCode::BlockedDeletion, run.forma, None, message)
                     .refined(ErrorCode::DestroyIncomplete)
@@ -80,11 +81,19 @@ pub(crate) async fn left_by_destroy(
 }
 
 /// The `own` rows that stay in the stacks of a destroy's plan.
-pub(crate) fn left_resources(all: &[(String, Vec<Row>)], own: &BTreeSet<RowId>, plan: &Plan) -> Vec<RestoredResource> {
+pub(crate) fn left_resources(
+    all: &[(String, Vec<Row>)],
+    own: &BTreeSet<RowId>,
+    plan: &Plan,
+) -> Vec<RestoredResource> {
     let mut left = Vec::new();
-    for (label, rows) in all.iter().filter(|(label, _)| plan.stacks.iter().any(|stack| *stack.key.name == **label)) {
+    for (label, rows) in
+        all.iter().filter(|(label, _)| plan.stacks.iter().any(|stack| *stack.key.name == **label))
+    {
         let staying = untouched(rows, plan).into_iter().filter(|row| own.contains(&row.id));
-        left.extend(staying.map(|row| RestoredResource::left(label, row, "another forma or other variables may declare it")));
+        left.extend(staying.map(|row| {
+            RestoredResource::left(label, row, "another forma or other variables may declare it")
+        }));
     }
     left
 }
@@ -151,8 +160,7 @@ async fn undeclared_stacks(
                 .as_deref()
                 .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
         });
-        if (similar.is_none() && record.doc.source_inputs != digest) || !may_list(principal, plan, label)
-        {
+        if (similar.is_none() && record.doc.source_inputs != digest) || !may_list(principal, plan, label) {
             continue;
         }
         let rows = services.reader.rows(&record.id).await?;

@@ -143,7 +143,8 @@ impl History {
         rows: &[Row],
         trail: Option<&mut ObjectTrail>,
     ) -> Result<bool, ControlError> {
-        let updates = self.operations.view(principal, record.clone(), None, Extent::Summary(None)).await?.updates;
+        let updates =
+            self.operations.view(principal, record.clone(), None, Extent::Summary(None)).await?.updates;
         if let Some(updates) = &updates {
             let is_own = |id: &RowId| rows.iter().any(|row| row.id == *id);
             if !updates

@@ -5,7 +5,8 @@
 use crate::Reach;
 use async_trait::async_trait;
 use formwork_core_model::{
-    Action, Event, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step, Timestamp,
+    Action, Event, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step,
+    Timestamp,
 };
 use formwork_engine_core::StackOutcome;
 use formwork_store_core::{ObjectWrite, StoreError};

@@ -44,8 +44,11 @@ const SINCE: Parameter =
     Parameter { name: "since", kind: "string", doc: "Only those that began at or after this RFC 3339 time." };
 const UNTIL: Parameter =
     Parameter { name: "until", kind: "string", doc: "Only those that began before this RFC 3339 time." };
-const STACK: Parameter =
-    Parameter { name: "stack", kind: "string", doc: "Only those on the stack or formation of this name, each with the state and the changes of its part there." };
+const STACK: Parameter = Parameter {
+    name: "stack",
+    kind: "string",
+    doc: "Only those on the stack or formation of this name, each with the state and the changes of its part there.",
+};
 const RESOURCE: Parameter = Parameter {
     name: "resource",
     kind: "string",

@@ -13,6 +13,7 @@ use formwork_core_model::{ErrorCode, Json, OnFailure, OperationErrorCode, Operat
 use formwork_forma_model::{Forma, wire};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
+use formwork_store::{ListQuery, Store as _};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -417,6 +418,27 @@ async fn a_failed_stack_recovers_with_an_apply_that_finds_it_as_declared() {
     bench.world.apply(things("a=1")).await.unwrap();
 
     assert!(bench.failed_stacks().await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn webhooks_count_the_changes_that_were_made_and_call_an_incomplete_restore_failed() {
+    for (name, expected) in [("a", "Succeeded: restore of app (1 delete)"), ("box", "Failed: restore of app")]
+    {
+        let bench = Bench::with(things("old=1")).await;
+        let World { control, admin, .. } = &bench.world;
+        let webhook =
+            json!({ "name": "w", "url": "https://hooks.invalid", "events": ["stacks.operation.*"] });
+        control.resources.create(admin, &"webhook".into(), webhook).await.unwrap();
+
+        bench.fail(things(&format!("old=1 {name}=1"))).await;
+
+        let deliveries = bench.store.reader().objects(&ListQuery::of_type("webhook_delivery")).await.unwrap();
+        let summaries =
+            deliveries.items.iter().map(|own| own.doc["system"]["body"]["data"]["summary"].as_str().unwrap());
+        let mut summaries: Vec<_> = summaries.map(|summary| summary.split(", by").next().unwrap()).collect();
+        summaries.sort_unstable();
+        assert_eq!(summaries, ["Failed: apply of app (1 create)", expected]);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,8 +1,8 @@
 //! The facts about a plan's source that the history keeps, and the plan itself does not have.
 
 use super::leaves;
-use crate::shared::working_directory::WorkingDirectory;
 use crate::shared::restore::RestoredResource;
+use crate::shared::working_directory::WorkingDirectory;
 use formwork_core_model::{
     Json, OperationId, Path, Plan, PlanHash, RowId, SourceMap, SourceRange, Step, StepId,
 };
