@@ -19,7 +19,7 @@ pub(crate) fn render(report: &RestoreReport) -> String {
             "restore: everything is restored, except the effects that are marked \"not undone\"".to_owned()
         }
         0 if report.status == "restored" && restored.iter().any(|resource| resource.keeps_data) => {
-            "restore: everything is restored, and the new objects that have gained data are kept".to_owned()
+            "restore: everything is restored, and the new objects that may hold data are kept".to_owned()
         }
         0 if report.status == "restored" && !is_all_read => {
             "restore: everything is restored, as far as it can be read".to_owned()

@@ -82,6 +82,11 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_content_attribute(type_name, entry.fact.clone());
         }
     }
+    for entry in FACTS.unseen_data.entries() {
+        for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
+            hints.add_unseen_data(type_name);
+        }
+    }
     for entry in FACTS.uploads.entries() {
         for type_name in own(&entry.types) {
             hints.add_upload(type_name, entry.fact.attribute.clone());
@@ -146,6 +151,16 @@ mod tests {
                 is_global,
                 "{provider_type}"
             );
+        }
+    }
+
+    #[test]
+    fn a_table_holds_unseen_data_in_a_forma_and_in_a_module() {
+        let mut hints = PluginHints::default();
+        add_hints(&mut hints, "hashicorp/aws", "TFAWS");
+        for (provider_type, has_data) in [("aws_dynamodb_table", true), ("aws_sns_topic", false)] {
+            assert_eq!(hints.has_unseen_data(provider_type), has_data);
+            assert_eq!(hints.has_unseen_data(&resource_type_name("TFAWS", provider_type)), has_data);
         }
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct TypeFacts {
     secret_stores: Section,
     /// The types whose objects have nothing but their arguments.
     fully_described: Section,
+    /// The types whose objects can hold data that no read shows, and that does not stop a delete.
+    unseen_data: Section,
     /// The properties that repeat the objects of other types.
     inline_parts: Section<extracts::Parts>,
     /// The objects, beside its parent, that an object names by several attributes together.

@@ -48,6 +48,7 @@ pub struct PluginHints {
     secret_only_stores: BTreeMap<String, Option<ReplaceOrder>>,
     secret_stores: BTreeSet<TypeName>,
     fully_described: BTreeSet<TypeName>,
+    unseen_data: BTreeSet<String>,
     replacing_creates: BTreeSet<TypeName>,
     /// By the start of a type's name, in lower case and without separators.
     global: BTreeMap<String, bool>,
@@ -263,6 +264,17 @@ impl PluginHints {
     pub fn is_fully_described(&self, type_name: &TypeName) -> bool {
         self.fully_described.contains(type_name)
             || self.contents(type_name).iter().any(|content| content.required)
+    }
+
+    /// Records that a type's objects can hold data which its plugin does not report, and which a delete destroys. The name may also be
+    /// that of an inner object's type.
+    pub fn add_unseen_data(&mut self, type_name: String) {
+        self.unseen_data.insert(type_name);
+    }
+
+    /// Whether a type's objects can hold [unseen data](Self::add_unseen_data).
+    pub fn has_unseen_data(&self, type_name: &str) -> bool {
+        self.unseen_data.contains(type_name)
     }
 
     /// Records whether the types whose names start in this way are [global](Self::is_global). The longest start wins.

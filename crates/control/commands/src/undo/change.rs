@@ -64,7 +64,7 @@ pub(super) enum StayCause {
     Input(Path),
     /// A resource that keeps its later version needs it.
     InUse,
-    /// It has gained data, or an object that has needs it. Keeping a new object for that leaves an undo complete.
+    /// It has or may have gained data, or an object that has needs it. Keeping a new object for that leaves an undo complete.
     Data,
     /// A safeguard, a guard or anything else.
     Other,

@@ -67,6 +67,9 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     for type_name in ["K8S::Core::Secret", "K8S::Core::ConfigMap"] {
         hints.add_secret_store(type_name.into());
     }
+    for kind in ["PersistentVolumeClaim", "PersistentVolume"] {
+        hints.add_unseen_data(format!("{K8S}::Core::{kind}"));
+    }
     for name in ["Grant", "GrantOnAll", "DefaultPrivileges"] {
         hints.add_replacing_create(format!("{POSTGRES}::Database::{name}").as_str().into());
     }

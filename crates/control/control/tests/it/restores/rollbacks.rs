@@ -1,12 +1,14 @@
 //! No undo deletes an object that has gained data, and no apply undoes a rollback unasked.
 
-use super::{Bench, things, with_bad};
+use super::{Bench, THING, things, types, with_bad};
 use crate::effects::with;
 use crate::generators::rollback_to;
-use formwork_control::{RestoreStatus, RollBack};
-use formwork_core_model::{Diagnostic, ErrorCode, Json, OperationId};
+use formwork_control::{OutsideTypes, RestoreStatus, RollBack};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, OperationId, PluginHints};
 use formwork_plugin::Operation;
+use formwork_scripted_plugin::ScriptedPlugin;
 use serde_json::json;
+use std::sync::Arc;
 
 impl Bench {
     /// Rolls the stack `app` back with `--force` for some labels, and returns the warnings.
@@ -86,6 +88,30 @@ async fn a_restore_that_keeps_a_new_object_with_data_is_complete() {
     let apply = bench.start(with_bad(with_box())).await;
     assert_eq!(bench.outcomes(&apply).await, "box=Kept plain=Deleted shelf=Kept web=Restored");
     assert_eq!(bench.report(&apply).await.status, RestoreStatus::Restored);
+}
+
+fn with_unseen_data(provider: &Arc<ScriptedPlugin>) -> OutsideTypes {
+    let mut hints = PluginHints::default();
+    hints.add_unseen_data(THING.to_owned());
+    let mut outside = types(provider);
+    outside.plugins.hints = Arc::new(hints);
+    outside
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_undos_keep_a_new_object_whose_data_no_plugin_reports() {
+    let bench = Bench::with_types(with_unseen_data).await;
+    let good = bench.succeed(things("web=1")).await;
+    assert_eq!(bench.fail(things("web=2 table=1")).await, "table=Kept web=Restored");
+    bench.succeed(things("web=2 table=1")).await;
+
+    let warnings = bench.roll_back_forcing(&good, &[]).await;
+    assert_eq!(warnings[0].message, "`table` is kept: it may have gained data, which its plugin cannot see");
+    assert!(!is_incomplete(&warnings));
+    assert_eq!(bench.objects(), "table=1 web=1");
+
+    bench.roll_back_forcing(&good, &["table"]).await;
+    assert_eq!(bench.objects(), "web=1");
 }
 
 #[tokio::test(start_paused = true)]

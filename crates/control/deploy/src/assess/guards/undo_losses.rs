@@ -1,4 +1,4 @@
-//! Refuses an undo's deletes of objects that have gained data, unless `--force=LABEL` names them, and the resources whose drift a
+//! Refuses an undo's deletes of objects that have, or may have, gained data, unless `--force=LABEL` names them, and the resources whose drift a
 //! restore would overwrite.
 //!
 //! The undo leaves out the resources that the error names, and plans again. A formation's return to a revision deploys a
@@ -8,9 +8,9 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
 use crate::shared::steps::key_of;
-use formwork_core_model::group::{GroupChanges, RESOURCES, destroyed_objects};
+use formwork_core_model::group::{GroupChanges, RESOURCES, destroyed_objects, type_in};
 use formwork_core_model::{
-    DeletionPolicy, Diagnostic, ErrorCode, Path, Plan, Row, RowId, Step, Stored, Subject,
+    DeletionPolicy, Diagnostic, ErrorCode, Path, Plan, PluginHints, Row, RowId, Step, Stored, Subject,
 };
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -50,7 +50,7 @@ pub(super) async fn check(
         }
         if !prepared.may_lose_data(step) {
             let reason = contents.get(&row.id).filter(|_| step.deletes_object()).cloned();
-            let reason = reason.or_else(|| forced_delete(plan, step, row));
+            let reason = reason.or_else(|| unseen_loss(plan, step, row, context.assessor.services.catalog.hints()));
             with_data.extend(reason.map(|reason| (row.id.clone(), reason)));
         }
     }
@@ -77,19 +77,24 @@ fn loss_error(label: &str, reason: &str) -> Diagnostic {
     ))
 }
 
-/// The reason against a step that would delete an object together with its contents, which no read shows.
-fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
-    let forcing = |attributes: Stored| {
-        FORCING
-            .into_iter()
-            .find(|flag| attributes.at(&Path::of([*flag])).is_some_and(|value| value.masked() == true))
+/// The reason against a step that would delete an object together with contents that no plugin reports.
+fn unseen_loss(plan: &Plan, step: &Step, row: &Row, hints: &PluginHints) -> Option<String> {
+    let risk = |type_name: &str, attributes: Option<Stored>| {
+        if hints.has_unseen_data(type_name) {
+            return Some("may have gained data, which its plugin cannot see".to_owned());
+        }
+        let attributes = attributes?;
+        let is_set = |flag: &&str| attributes.at(&Path::of([*flag])).is_some_and(|value| value.masked() == true);
+        Some(format!("has `{}`, and may have gained data", FORCING.into_iter().find(is_set)?))
     };
     let answered = &row.current.as_ref()?.echo;
     let Some(group) = GroupChanges::from_step(plan, step) else {
+        if !step.deletes_object() || step.deletion_policy != DeletionPolicy::Delete {
+            return None;
+        }
         // In a restore, the plugin switches these attributes off, and so can delete an empty object.
-        let is_deleted = step.deletes_object() && step.deletion_policy == DeletionPolicy::Delete;
-        let flag = (is_deleted && plan.restore.is_none()).then(|| forcing(answered.clone()))??;
-        return Some(format!("it has `{flag}`, and may have gained data"));
+        let attributes = plan.restore.is_none().then(|| answered.clone());
+        return Some(format!("it {}", risk(step.type_name.as_str(), attributes)?));
     };
     for properties in step.before.iter().chain([answered]) {
         let mut deleted: Vec<&str> = group.deleted().collect();
@@ -98,8 +103,8 @@ fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
             deleted.extend(all.filter(|(_, action)| action.deletes()).map(|(address, _)| address));
         }
         for address in deleted {
-            if let Some(flag) = properties.at(&Path::of([RESOURCES, address])).and_then(forcing) {
-                return Some(format!("`{address}` has `{flag}`, and may have gained data"));
+            if let Some(risk) = risk(type_in(address), properties.at(&Path::of([RESOURCES, address]))) {
+                return Some(format!("`{address}` {risk}"));
             }
         }
     }
