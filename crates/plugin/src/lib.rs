@@ -64,7 +64,7 @@ pub use scope::{Scope, ScopeRequest};
 pub use serve::{
     About, ServeError, ServeOptions, SettingsError, run, run_with, serve, serve_as, serve_with, settings,
 };
-pub use undo::{REPLACED, UNDO};
+pub use undo::{IF_EMPTY, REPLACED, UNDO};
 
 use async_trait::async_trait;
 use formwork_model::{ClientToken, Json, Secret, TypeName};

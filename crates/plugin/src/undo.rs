@@ -11,3 +11,6 @@ pub const REPLACED: &str = "$replaced";
 /// It has the object's last response, and is empty for a create. Only a plugin that has reported such a record gets it.
 /// In a rollback, its member of this same name has the record of the state to return to, or null if that had none.
 pub const UNDO: &str = "$undo";
+
+/// The member of [`UNDO`] which tells a delete to fail if its object holds data. Only the tables of POSTGRES get it.
+pub const IF_EMPTY: &str = "$ifEmpty";

@@ -28,8 +28,8 @@ pub(crate) struct Call {
     pub(crate) pool: Arc<Pool>,
     pub(crate) deadline: Instant,
     pub(crate) effects: EffectTracker,
-    /// Whether it is made for the restore of a failed apply, which deletes no data.
-    pub(crate) is_restore: bool,
+    /// Whether it is an undo's delete that must lose no data, or asks for the contents of the objects that an undo would delete.
+    pub(crate) keeps_data: bool,
     /// Whether it follows an earlier attempt.
     pub(crate) is_retry: bool,
     /// For a call of an undo that is to put privileges back: the object's last response.
@@ -262,7 +262,7 @@ impl Call {
                 {
                     borrow_involved(&session, &[&current]).await?;
                 }
-                if self.is_restore {
+                if self.keeps_data {
                     kind.ensure_empty(&session, id).await?;
                 }
                 match &self.undo {

@@ -16,7 +16,7 @@ use crate::undeclarable;
 use crate::unsupported;
 use async_trait::async_trait;
 use formwork_model::{ErrorCode, Json, Secret, TypeCapabilities};
-use formwork_plugin::{
+use formwork_plugin::{IF_EMPTY, 
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
     LabelConfig, ListRequest, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
     PluginType, ProgressResult, PropertyProblem, RateLimitConfig, RateLimitScope, ReadRequest, ReadResult,
@@ -47,12 +47,6 @@ impl std::fmt::Debug for PostgresPlugin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("PostgresPlugin").finish_non_exhaustive()
     }
-}
-
-/// Whether a call is a step of a restore, or asks for the contents of the objects that one would delete.
-fn is_restore(context: &CallContext) -> bool {
-    context.operation.as_ref().is_some_and(|id| id.as_str().ends_with("_restore"))
-        || context.actor.as_str() == "agent:contents_restore"
 }
 
 /// Whether a read is for discovery: it is about no resource, so its result cannot reach a plan or count as drift.
@@ -131,7 +125,8 @@ impl PostgresPlugin {
             pool,
             deadline: Instant::now() + left,
             effects: effects.clone(),
-            is_restore: is_restore(context),
+            keeps_data: context.actor.as_str() == "agent:contents_restore"
+                || undo.as_ref().is_some_and(|undo| undo[IF_EMPTY] == true),
             is_retry: context.attempt > 1,
             undo,
         };

@@ -199,7 +199,7 @@ pub struct Step {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<Box<crate::RecordedValues>>,
     /// For a step of an undo whose plugin is to put back what it has [replaced](crate::reserved::REPLACED): the object's last
-    /// response, which is empty for a create.
+    /// response, which is empty for a create. A delete may also have [`IF_EMPTY`](crate::reserved::IF_EMPTY).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub puts_back: Option<Box<crate::Json>>,
     /// The rows whose replacement may change or delete its object, which names them. Once one of them has been written,

@@ -35,6 +35,8 @@ pub const EPHEMERAL: &str = "$ephemeral";
 pub const LEAVES_OBJECTS: &str = "$leaves_objects";
 /// Tells a call of an undo to [put back](crate::Step::puts_back) what earlier writes have replaced.
 pub const UNDO: &str = "$undo";
+/// The member of [`UNDO`] which tells a delete to fail if its object holds data.
+pub const IF_EMPTY: &str = "$ifEmpty";
 /// Tells the cancel of a module's run that the run is still polled, and may take its time to stop.
 pub const GRACEFUL: &str = "$graceful";
 

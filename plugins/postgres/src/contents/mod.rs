@@ -75,7 +75,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
                 contents.add_unmanaged(member.to_string());
             }
         }
-        if call.is_restore && whole.kind == "Table" && catalog::has_rows(call, whole).await? {
+        if call.keeps_data && whole.kind == "Table" && catalog::has_rows(call, whole).await? {
             contents.add_unmanaged("its rows".to_owned());
         }
         // A schema is dropped only if it is empty.

@@ -3,8 +3,8 @@
 use crate::support::{FUNCTION, Fixture, GRANT, ROLE, TABLE, context, failure};
 use formwork_model::{Json, Secret};
 use formwork_plugin::{
-    ContentsRequest, DeleteRequest, Fate, ManagedObject, OperationErrorCode, OperationStatus,
-    ResourcePlugin as _,
+    ContentsRequest, DeleteRequest, Fate, IF_EMPTY, ManagedObject, OperationErrorCode, OperationStatus,
+    ResourcePlugin as _, UNDO,
 };
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
@@ -407,12 +407,14 @@ async fn a_column_is_dropped_without_consent_only_if_it_is_null_once_the_table_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_drops_only_a_table_without_rows() {
+async fn an_undo_drops_only_a_table_without_rows() {
     let Some(fixture) = Fixture::new().await else { return };
     let (id, _) = fixture.made(TABLE, table(&fixture, json!([{ "name": "a", "type": "text" }]))).await;
     let mut restore = context(120_000);
-    restore.operation = Some("op_1_restore".into());
-    let target = || Secret::new(fixture.target.clone());
+    restore.actor = "agent:contents_restore".into();
+    let mut config = fixture.target.clone();
+    config[UNDO] = json!({ IF_EMPTY: true });
+    let target = || Secret::new(config.clone());
     for (statement, status, contents) in [
         ("INSERT INTO app.t VALUES ('x')", OperationStatus::Failure, 1),
         ("TRUNCATE app.t", OperationStatus::Success, 0),
@@ -424,6 +426,6 @@ async fn a_restore_drops_only_a_table_without_rows() {
         assert_eq!(listed[0].unmanaged.len(), contents);
         let request =
             DeleteRequest { resource_type: TABLE.into(), native_id: id.clone(), target_config: target() };
-        assert_eq!(fixture.plugin.delete(&restore, request).await.unwrap().operation_status, status);
+        assert_eq!(fixture.plugin.delete(&context(120_000), request).await.unwrap().operation_status, status);
     }
 }

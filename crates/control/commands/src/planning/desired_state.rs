@@ -132,6 +132,9 @@ impl FormaPlanner {
         takeovers::put_back(&mut output.plan, &input.rows, &self.services.catalog, &|row| {
             options.puts_back || marked.contains(row)
         });
+        if options.puts_back {
+            takeovers::delete_only_empty(&mut output.plan, &consent.forced, &self.services.catalog);
+        }
         let files = LocalFiles::new(self, &output.plan, &input.rows);
         Box::pin(files.record(&mut output, options.puts_back, &mut input.provider_plan_cache.files)).await?;
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;

@@ -6,12 +6,12 @@
 use crate::records::address::Address;
 use crate::records::from_rows::by_id;
 use crate::records::stacks::{StackDoc, UndoMarks};
-use formwork_core_model::reserved::{REPLACED, UNDO};
+use formwork_core_model::reserved::{IF_EMPTY, REPLACED, UNDO};
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Json, Object, Observation, Path, Plan, Row, RowId, Step,
 };
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::steps::{key_of, stack_name};
+use formwork_deploy::shared::steps::{ResourceKey, key_of, stack_name};
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -88,6 +88,15 @@ pub(crate) fn put_back(
     for step in plan.steps.iter_mut().filter(|step| matches!(step.action, Action::Create | Action::Replace)) {
         if targets.contains(&step.target.name) {
             step.puts_back = Some(Box::new(Json::Object(serde_json::Map::new())));
+        }
+    }
+}
+
+/// Lets an undo delete an object with data, such as a table, only if that is still empty at that moment, or is `forced`.
+pub(crate) fn delete_only_empty(plan: &mut Plan, forced: &BTreeSet<ResourceKey>, catalog: &TypeCatalog) {
+    for step in plan.steps.iter_mut().filter(|step| step.deletes_object()) {
+        if catalog.hints().loss_consent(&step.type_name).is_some() && !forced.contains(&key_of(step)) {
+            step.puts_back.get_or_insert_default()[IF_EMPTY] = true.into();
         }
     }
 }

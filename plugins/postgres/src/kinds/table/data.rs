@@ -31,7 +31,7 @@ pub(super) async fn ensure_empty(session: &Session, id: &Id) -> Result<(), Failu
     let Some(table) = existing(session, id.part(1), id.part(2)).await? else { return Ok(()) };
     lock(session, &table).await?;
     if may_have_row(session, &table, "true").await? {
-        return Err(Failure::invalid("the table has rows, so a restore keeps it"));
+        return Err(Failure::invalid("the table has rows, so an undo keeps it"));
     }
     Ok(())
 }

@@ -115,6 +115,26 @@ async fn both_undos_keep_a_new_object_whose_data_no_plugin_reports() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_deletes_a_table_only_while_it_is_empty_unless_it_is_forced() {
+    let bench = Bench::with_types(|provider| {
+        let mut hints = PluginHints::default();
+        hints.add_loss_consent(THING.into(), "allowDataLoss");
+        let mut outside = types(provider);
+        outside.plugins.hints = Arc::new(hints);
+        outside
+    })
+    .await;
+    let good = bench.succeed(things("web=1")).await;
+    bench.succeed(things("web=1 table=1")).await;
+    for (force, told) in [(Vec::new(), Some(json!({ "$ifEmpty": true }))), (vec!["table".to_owned()], None)] {
+        let request = RollBack { stack: "app".to_owned(), force, simulate: true, ..rollback_to(good.clone()) };
+        let planned = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
+        let delete = planned.plan.steps.iter().find(|step| step.deletes_object()).unwrap();
+        assert_eq!(delete.puts_back.as_deref(), told.as_ref());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_apply_that_would_undo_a_rollback_stops_until_it_is_forced() {
     let bench = Bench::after_rollback("web=1 old=1", "web=2 new=1").await;
     let mut messages = bench.stops(things("web=2 new=1 other=1")).await;
