@@ -16,9 +16,9 @@ use crate::undeclarable;
 use crate::unsupported;
 use async_trait::async_trait;
 use formwork_model::{ErrorCode, Json, Secret, TypeCapabilities};
-use formwork_plugin::{IF_EMPTY, 
+use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
-    LabelConfig, ListRequest, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
+    IF_EMPTY, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
     PluginType, ProgressResult, PropertyProblem, RateLimitConfig, RateLimitScope, ReadRequest, ReadResult,
     ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, UNDO, UpdateRequest, ValidateRequest,
 };

@@ -64,6 +64,13 @@ impl Comparison<'_> {
         values.len() == 1
     }
 
+    /// Whether the object of a label has a salted password, and differs.
+    pub(super) fn has_other_salt(&self, label: &str) -> bool {
+        let is_salted =
+            |name: &String| self.after.get(name).is_some_and(|found| found.value.starts_with("SCRAM-"));
+        self.objects_of(label).intersection(&self.differing()).any(is_salted)
+    }
+
     /// The objects that a label has in either forma. The object of an extra has the label as its own name.
     pub(super) fn objects_of(&self, label: &str) -> BTreeSet<String> {
         let resources = self.sources.iter().flat_map(|source| &source.resources);

@@ -148,7 +148,9 @@ impl Trials<'_> {
         let before = self.baseline.clone();
         let is_named = |label: &str| named.iter().any(|other| other == label);
         for label in self.apply_earlier()? {
-            if !outdated.contains(&label.as_str()) && !is_named(&label) {
+            let is_generated = label == GENERATOR || USERS.contains(&label.as_str());
+            let is_outdated = outdated.contains(&label.as_str()) && (!is_generated || is_named(GENERATOR));
+            if !is_outdated && !is_named(&label) {
                 self.player.report.faults.push(format!("the earlier forma changes `{label}`"));
             }
         }
@@ -190,7 +192,7 @@ impl Trials<'_> {
         let failing = self.declare(&fixtures)?;
         let before = self.with_extras(self.player.listing.clone())?;
         let lines = self.fail(circumstances.apply, is_taken)?;
-        let named = self.judge_restore(&before, &failing, &lines)?;
+        let named = self.judge_restore(&before, &failing, &lines, circumstances)?;
         if is_taken {
             self.player.step(&Step::ByHand(address, None))?;
         }
@@ -234,6 +236,7 @@ impl Trials<'_> {
         before: &Listing,
         failing: &Source,
         lines: &[String],
+        circumstances: &Circumstances,
     ) -> Result<Vec<String>, Error> {
         let after = self.with_extras(self.player.list()?)?;
         let earlier = self.earlier();
@@ -260,6 +263,10 @@ impl Trials<'_> {
             if !warned.iter().any(is_cause) {
                 faults.push(format!("`{label}` is not restored, and the plan did not warn of that"));
             }
+        }
+        // A password that is set again gets another salt, so only the other back ends show that it is the earlier one.
+        if circumstances.outdated.contains(&GENERATOR) && !named.contains(&GENERATOR) {
+            named.extend(USERS.into_iter().filter(|label| comparison.has_other_salt(label)));
         }
         // No listing has the generator.
         named.retain(|label| *label != GENERATOR);
@@ -302,7 +309,8 @@ impl Trials<'_> {
                 .faults
                 .push(format!("`{label}` is not rolled back, though its inputs are at hand"));
         }
-        if all_named.iter().any(|label| label == GENERATOR) {
+        // The apply has retired the earlier password, so the users must have another, whatever became of the generator's settings.
+        if circumstances.outdated.contains(&GENERATOR) {
             named.extend(USERS);
         }
 

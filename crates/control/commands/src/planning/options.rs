@@ -60,7 +60,7 @@ pub struct PlanOptions {
 /// The treatment of the undeclared resources that depend on a changed one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Dependents {
-    /// They stay as they are. A restore changes only what its apply has changed, and so draws no generated value.
+    /// They stay as they are. A restore changes only what its apply has changed.
     Stay,
     /// They follow. Outside the request's stacks, that needs `--on-dependents cascade`.
     NeedFlag,

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) type Changes = BTreeMap<RowId, Change>;
 
 /// A resource that the undone operations have changed, or that is planned with those.
+#[derive(Clone)]
 pub(super) struct Change {
     /// Its row before them, if it had an object.
     pub(super) then: Option<Row>,
@@ -31,6 +32,8 @@ pub(super) struct Change {
     pub(super) has_unreadable_text: bool,
     /// Whether `--force=LABEL` lets the undo delete its data, or an object that may be older than its create.
     pub(super) is_forced: bool,
+    /// Whether it is a generator that gets its earlier settings, or a user of one.
+    pub(super) follows_generator: bool,
 }
 
 /// The action that an undo intends for a resource.
@@ -71,7 +74,7 @@ pub(super) enum StayCause {
 }
 
 /// The known effects of the undone operations on a resource. A journal has other facts than the history.
-#[derive(Default)]
+#[derive(Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Applied {
     /// Its object as the apply has found it.
@@ -105,7 +108,7 @@ pub(super) struct Applied {
 }
 
 /// The parts of a resource that do not return with the rest.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct KeptParts {
     /// Why its replacement is not deleted although its earlier object returns. The next plan has that delete.
     pub(super) replacement: Option<Reason>,
@@ -150,6 +153,7 @@ impl Change {
             kept: KeptParts::default(),
             has_unreadable_text: false,
             is_forced: false,
+            follows_generator: false,
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A command selects the [`Changes`] to take back: `restore/` from one journal, and `rollback/` from a stack's history.
 //! [`Undoer::undo`] declares each resource as it was (`declare.rs`), with its earlier values (`values.rs`) and secrets
-//! (`secrets.rs`), and plans that. A resource stays as it is if an earlier file is not at hand (`files.rs`), if its object has
+//! (`secrets.rs`, `generators.rs`), and plans that. A resource stays as it is if an earlier file is not at hand (`files.rs`), if its object has
 //! gained data or may be older than its create (`older_objects.rs`), or if another that stays needs it (`needs.rs`). The rest is
 //! then planned again. An [`UndoScope`] has the part in which the commands differ.
 //!
@@ -17,6 +17,7 @@ mod composed;
 mod declare;
 mod drift;
 mod files;
+mod generators;
 mod needs;
 pub(crate) mod older_objects;
 mod references;
@@ -38,6 +39,10 @@ use formwork_services::error::ControlError;
 use references::ChangedReferences;
 use secrets::EarlierSecrets;
 use std::ops::ControlFlow;
+
+/// The errors with which planning and the guards refuse a generator's new value.
+const REFUSALS: [ErrorCode; 3] =
+    [ErrorCode::ValidationFailed, ErrorCode::Drifted, ErrorCode::SecretUnavailable];
 
 /// The resources that an undo plans.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,11 +88,24 @@ struct Undoer<'a> {
 }
 
 impl Undoer<'_> {
-    /// Takes back as much of the changes as it safely can. Each round but the last leaves more as it is.
+    /// Takes back as much of the changes as it safely can.
     async fn undo<S: UndoScope>(&self, mut changes: Changes, scope: &S) -> Result<S::Output, ControlError> {
         secrets::open_present(&self.planner.services, &mut changes).await?;
+        if let Some(unreturned) = Box::pin(self.return_generators(&mut changes)).await? {
+            match Box::pin(self.rounds(changes, scope)).await {
+                // Without the generators' return, the rest may still go through.
+                Err(error) if REFUSALS.contains(&error.code) => changes = unreturned,
+                ended => return ended,
+            }
+        }
+        Box::pin(self.rounds(changes, scope)).await
+    }
+
+    /// Plans until nothing refuses the undo. Each round but the last leaves more as it is.
+    async fn rounds<S: UndoScope>(&self, mut changes: Changes, scope: &S) -> Result<S::Output, ControlError> {
         loop {
             needs::keep_needed(&mut changes);
+            generators::check_all_follow(&changes)?;
             match Box::pin(self.attempt(&mut changes, scope)).await {
                 Ok(Some(output)) => return Ok(output),
                 Ok(None) => {}

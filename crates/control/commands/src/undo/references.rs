@@ -4,6 +4,7 @@ use super::adjustment::{Adjustments, key_in, referred_in, source_row};
 use super::{Extent, Undoer};
 use crate::planning::FormaPlanInput;
 use crate::records::from_rows::by_id;
+use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
     mask, same, secret_paths_of,
@@ -58,6 +59,8 @@ fn pin(
     for stack in &mut input.desired.stacks {
         let may_pin = |to: &RefTarget| {
             referent(&stack.id, to).is_some_and(|key| match extent {
+                // Its generation tells a provider to write the value that goes with it.
+                _ if is_generator(&key.1) => false,
                 Extent::Changed => !created.contains(&key),
                 Extent::Stack => key.0 != stack.id || trial.is_data_source(&key.1),
             })

@@ -44,7 +44,8 @@ impl Undoer<'_> {
             return None;
         }
         let own = own_secrets(&resource.properties, &change.earlier()?.sent);
-        change.kept.settings = sent(&change.now).is_some_and(|present| keep_settings(resource, present));
+        change.kept.settings = !change.follows_generator
+            && sent(&change.now).is_some_and(|present| keep_settings(resource, present));
         let mut kept = self.keep_secrecy(resource, change, stated);
         if !change.may_be_written() {
             return None;

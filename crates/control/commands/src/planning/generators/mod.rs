@@ -28,7 +28,7 @@ use due::{PendingRotation, PendingWork};
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, SourceRange, StackId, Stored,
+    SecretSlots, SourceRange, StackId, Stored, TypeName,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::steps::ResourceKey;
@@ -134,8 +134,9 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
             continue;
         };
         let sent = object.sent.comparable();
-        // A restore never draws. Its declaration has the present settings, and the earlier schedule.
-        if view.is_some() {
+        let has_other_settings = settings_differ(&row.type_name, declared, &sent);
+        // A restore never draws for a schedule. With other settings it counts as a draw, so that no generation has two values.
+        if view.is_some() && !has_other_settings {
             declared[GENERATION] = sent[GENERATION].clone();
             continue;
         }
@@ -147,10 +148,9 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
         };
         // An interrupted draw may have got further than the state says, and its generation must not be reused.
         let latest = stored.max(attempted.unwrap_or_default()).max(seen.unwrap_or_default());
-        let settings = |properties: &Json| Settings::read(&row.type_name, properties).ok();
         let reason = if let Some(reason) = rotations.draws.get(&row.id) {
             Some(reason.as_str())
-        } else if settings(declared) != settings(&sent) {
+        } else if has_other_settings {
             Some("draws a value for its new settings")
         } else if latest != stored || seen.is_none() && object.certainty != Certainty::Certain {
             Some("draws again, since its last draw was interrupted")
@@ -164,6 +164,11 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
     }
 }
 
+/// Whether two versions of a generator's properties allow other values.
+pub(crate) fn settings_differ(type_name: &TypeName, one: &Json, other: &Json) -> bool {
+    Settings::read(type_name, one).ok() != Settings::read(type_name, other).ok()
+}
+
 /// Gives a generator's earlier declaration the `present` settings, since the earlier ones would draw another value. Its
 /// schedule stays the earlier one. Returns whether the settings differed.
 pub(crate) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> bool {
@@ -172,7 +177,7 @@ pub(crate) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> 
         return false;
     }
     let mut kept = present.comparable();
-    if Settings::read(type_name, declared).ok() == Settings::read(type_name, &kept).ok() {
+    if !settings_differ(type_name, declared, &kept) {
         return false;
     }
     if let Some(members) = kept.as_object_mut() {

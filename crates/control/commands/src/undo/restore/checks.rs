@@ -100,7 +100,7 @@ pub(super) fn check_harmless(
 /// The reason against a step that would delete an object which the apply has not created.
 fn older_loss(change: &Change, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Option<String> {
     // Finishing a rotation may replace the objects that hold only the secret, as the apply would have.
-    let is_rotated = change.applied.generator.is_some();
+    let is_rotated = change.applied.generator.is_some() || change.follows_generator;
     let may_replace = change.has_lost_object() || is_rotated && change.is_secret_only(catalog);
     if matches!(step.action, Action::Replace | Action::Delete { .. }) && !may_replace {
         return Some("only a replacement would undo its change, and that would delete its data".to_owned());

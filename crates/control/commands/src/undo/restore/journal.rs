@@ -129,8 +129,8 @@ impl Restorer {
         changes
     }
 
-    /// Adds the other users of a generator whose new value has reached one, or will with the restore. Its earlier value is gone, so
-    /// they can agree only on the new one.
+    /// Adds the other users of a generator whose new value has reached one, or will with the restore. Unless the generator
+    /// returns (`generators.rs`), they can agree only on the new one.
     async fn finish_rotations(&self, plan: &Plan, changes: &mut Changes) -> Result<(), ControlError> {
         let drawn = changes.values().filter(|change| has_drawn(change));
         let drawn: Vec<Row> = drawn.map(|change| change.now.clone()).collect();

@@ -4,9 +4,11 @@
 
 use super::obstacle::Obstacle;
 use super::secrets::LostInputs;
+use crate::planning::generators::{is_secret_only, settings_differ};
 use crate::records::from_rows::by_id;
 use crate::undo::added::{added, sendable};
 use crate::undo::values::reads_own_values;
+use formwork_core_model::generator::draws_again;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
@@ -36,7 +38,10 @@ pub(super) fn warnings(
     {
         let row = step.row.existing().and_then(|id| rows.get(id));
         let earlier = row.and_then(|row| row.current.as_ref());
-        let mut reasons = Vec::from_iter(limit(plan, step, earlier, adopted.contains(&step.row)));
+        let mut reasons = Vec::new();
+        if !returns_draw(plan, step, catalog) {
+            reasons.extend(limit(plan, step, earlier, adopted.contains(&step.row)));
+        }
         reasons.extend(one_way_change(step, catalog));
         reasons.extend(runs(plan, step));
         reasons.extend(losses(plan, step, catalog));
@@ -65,6 +70,18 @@ pub(super) fn warnings(
         warnings.push(Diagnostic::step_warning(step, ErrorCode::CannotBeUndone, message));
     }
     warnings
+}
+
+/// Whether a step draws a value for new settings, which a restore takes back unless that has replaced a store of it.
+fn returns_draw(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> bool {
+    let (Action::Update, Some(before), Some(after)) = (&step.action, &step.before, &step.after) else {
+        return false;
+    };
+    let replaces_store =
+        |other: &Step| other.may_replace() && is_secret_only(&other.type_name, &other.metadata, catalog);
+    draws_again(step)
+        && settings_differ(&step.type_name, &before.masked(), &after.masked())
+        && !plan.steps.iter().any(replaces_store)
 }
 
 /// Why a restore cannot return to the state before a step that does not wait for the others.

@@ -91,7 +91,9 @@ pub(super) fn intended_report(
             before: before.clone(),
             earlier: earlier.clone(),
             write: write.map(|step| step.id),
-            compares_digests: (write.is_some() || is_written) && !sources.any(Change::has_lost_marks),
+            compares_digests: (write.is_some() || is_written)
+                && !change.follows_generator
+                && !sources.any(Change::has_lost_marks),
             generator: change.applied.generator.clone(),
         });
     }
@@ -145,7 +147,7 @@ fn intended(change: &Change, losses: &[String], is_lost: bool, catalog: &TypeCat
             with(NotRestored, "its object existed before, so it leaves the state with the apply's changes")
         }
         UndoAction::Release => bare(Released),
-        _ if has_drawn(change) => with(NotRestored, Obstacle::Drawn.reason()),
+        _ if has_drawn(change) && !change.follows_generator => with(NotRestored, Obstacle::Drawn.reason()),
         _ if !kept.secrets.is_empty() => {
             let reasons =
                 kept.secrets.iter().map(|path| format!("the secret `{path}` keeps its new value")).collect();

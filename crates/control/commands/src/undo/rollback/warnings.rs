@@ -28,7 +28,7 @@ pub(super) fn of_plan(
         let label = &change.then.as_ref().unwrap_or(&change.now).label;
         if change.kept.settings {
             let message = format!(
-                "The generator `{label}` is not rolled back: it keeps its present value and settings"
+                "The generator `{label}` is not rolled back: it keeps its present value and settings, since not all of its users can follow"
             );
             let hint = "to draw a new value with its earlier settings, apply the source of that operation";
             warnings.push(warning(ErrorCode::SecretUnavailableDiagnostic, label, message).hint(hint));

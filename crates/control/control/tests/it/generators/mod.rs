@@ -445,13 +445,14 @@ async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed() {
+async fn a_rollback_keeps_the_settings_of_a_generator_that_another_stack_uses() {
     let (world, _) = world_with_store().await;
     let formae = &world.control.formae;
     let applied = formae.apply(&world.admin, world.request(with_generator(&hourly()))).await.unwrap();
     let to = applied.operation.unwrap();
     world.succeeds(&to).await;
     world.apply(with_generator(&json!({ "length": 40 }))).await.unwrap();
+    world.apply(stack("b", &[("far", generated())])).await.unwrap();
     let present = password(&world);
 
     let rolled_back = formae.roll_back(&world.admin, &rollback_to(to)).await.unwrap();
@@ -461,14 +462,11 @@ async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed()
     let warning = &rolled_back.planned.warnings[0];
     assert_eq!(
         warning.message,
-        "The generator `password` is not rolled back: it keeps its present value and settings"
+        "The generator `password` is not rolled back: it keeps its present value and settings, since not all of its users can follow"
     );
     let mut with_earlier_schedule = hourly();
     with_earlier_schedule["length"] = 40.into();
     assert!(is_up_to_date(&world, with_generator(&with_earlier_schedule)).await);
-    // As the warning's hint says.
-    world.apply(with_generator(&hourly())).await.unwrap();
-    assert_eq!(password(&world).len(), 32);
 }
 
 /// A clock that only the test advances. SQLite's threads would not wait for a paused one.

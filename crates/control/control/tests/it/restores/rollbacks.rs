@@ -127,8 +127,10 @@ async fn a_rollback_deletes_a_table_only_while_it_is_empty_unless_it_is_forced()
     let good = bench.succeed(things("web=1")).await;
     bench.succeed(things("web=1 table=1")).await;
     for (force, told) in [(Vec::new(), Some(json!({ "$ifEmpty": true }))), (vec!["table".to_owned()], None)] {
-        let request = RollBack { stack: "app".to_owned(), force, simulate: true, ..rollback_to(good.clone()) };
-        let planned = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
+        let request =
+            RollBack { stack: "app".to_owned(), force, simulate: true, ..rollback_to(good.clone()) };
+        let planned =
+            bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap().planned;
         let delete = planned.plan.steps.iter().find(|step| step.deletes_object()).unwrap();
         assert_eq!(delete.puts_back.as_deref(), told.as_ref());
     }

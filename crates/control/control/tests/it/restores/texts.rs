@@ -5,6 +5,7 @@ use super::{Bench, THING, with_bad};
 use crate::effects::with;
 use crate::generators::{rollback_to, rotation};
 use crate::secrecy::secret;
+use crate::world::World;
 use formwork_control::RollBack;
 use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Secret};
@@ -97,6 +98,61 @@ async fn a_returned_text_has_the_present_password_and_follows_the_next_rotation(
     bench.assert_url_has_password_and("@good");
     rotate().await;
     bench.assert_url_has_password_and("@good");
+}
+
+fn with_longer_password() -> Json {
+    with(at_host("password", "@good"), "/Resources/3/Properties/length", 40.into())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_returns_the_password_that_new_settings_have_replaced() {
+    // The apply fails before any user has the new value, between the users, and after both.
+    for refused in [&["role", "url"][..], &["url"], &[]] {
+        let bench = Bench::with(at_host("password", "@good")).await;
+        let earlier = bench.get("role", "uses");
+        let mut failing = with_bad(with_longer_password());
+        failing["Resources"][4]["Properties"]["uses"] = json!([secret_of("role"), secret_of("url")]);
+        let World { control, admin, .. } = &bench.world;
+        let planned = control.formae.plan(admin, &bench.request(failing.clone())).await.unwrap();
+        assert!(planned.warnings.is_empty(), "{:?}", planned.warnings);
+        bench.refuse(Operation::Create, "bad");
+        for label in refused {
+            bench.refuse(Operation::Update, label);
+        }
+
+        let outcomes = bench.outcomes(&bench.start(failing).await).await;
+        assert_eq!(outcomes, "password=Restored role=Restored url=Restored", "{refused:?}");
+        assert_eq!(bench.get("role", "uses"), earlier);
+        bench.assert_url_has_password_and("@good");
+        bench.assert_applied(at_host("password", "@good")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_draws_a_new_password_with_the_earlier_settings() {
+    let bench = Bench::new().await;
+    let good = bench.succeed(at_host("password", "@good")).await;
+    let retired = bench.get("role", "uses");
+    bench.succeed(with_longer_password()).await;
+
+    assert_eq!(bench.left_by_rollback(good).await, [""; 0]);
+    let drawn = bench.get("role", "uses");
+    assert!(drawn != retired && drawn.as_str().unwrap().len() == 32);
+    bench.assert_url_has_password_and("@good");
+    bench.assert_applied(at_host("password", "@good")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_generator_keeps_its_value_if_a_user_turns_out_to_stay() {
+    let with_token = |token| release(&text("password", &[literal("@host?"), written_secret(token)]));
+    let bench = Bench::new().await;
+    let good = bench.succeed(with_token("first-token")).await;
+    bench.succeed(with(with_token("second-token"), "/Resources/3/Properties/length", 40.into())).await;
+    let present = bench.get("role", "uses");
+
+    assert_eq!(bench.left_by_rollback(good).await.len(), 1);
+    assert_eq!(bench.get("role", "uses"), present);
+    bench.assert_url_has_password_and("@host?second-token");
 }
 
 #[tokio::test(start_paused = true)]

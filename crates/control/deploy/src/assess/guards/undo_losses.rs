@@ -50,7 +50,8 @@ pub(super) async fn check(
         }
         if !prepared.may_lose_data(step) {
             let reason = contents.get(&row.id).filter(|_| step.deletes_object()).cloned();
-            let reason = reason.or_else(|| unseen_loss(plan, step, row, context.assessor.services.catalog.hints()));
+            let reason =
+                reason.or_else(|| unseen_loss(plan, step, row, context.assessor.services.catalog.hints()));
             with_data.extend(reason.map(|reason| (row.id.clone(), reason)));
         }
     }
@@ -84,7 +85,8 @@ fn unseen_loss(plan: &Plan, step: &Step, row: &Row, hints: &PluginHints) -> Opti
             return Some("may have gained data, which its plugin cannot see".to_owned());
         }
         let attributes = attributes?;
-        let is_set = |flag: &&str| attributes.at(&Path::of([*flag])).is_some_and(|value| value.masked() == true);
+        let is_set =
+            |flag: &&str| attributes.at(&Path::of([*flag])).is_some_and(|value| value.masked() == true);
         Some(format!("has `{}`, and may have gained data", FORCING.into_iter().find(is_set)?))
     };
     let answered = &row.current.as_ref()?.echo;

@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use formwork_core_model::generator::{
     self, DRAWN_AT, EVERY_SECONDS, GENERATION, KEY_PAIR, PASSWORD, ROTATION,
 };
+use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{
     CheckContext, Diagnostic, ErrorCode, Expr, ImmutableRule, Json, Kind, LookupRule, NativeId, Object, Path,
     PropertySchema, Schema, Secret, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules,
@@ -28,6 +29,9 @@ use std::sync::Arc;
 /// The names of the generator types.
 pub const TYPES: [&str; 2] = [PASSWORD, KEY_PAIR];
 
+/// The member of a generator's values with those that its last change of settings has replaced, and their time. Only the restore of
+/// that apply reads it.
+const REPLACED: &str = "$replaced";
 /// The shortest lifetime of a value.
 const MIN_LIFETIME_MILLIS: u64 = 60_000;
 /// A large key can take long on a slow machine.
@@ -151,26 +155,42 @@ impl GeneratorState {
 pub struct GeneratorPlugin(pub Arc<dyn Clock>);
 
 impl GeneratorPlugin {
-    /// The state after a write of these properties. It has new values unless the earlier state is of the same generation.
+    /// The state after a write of these properties. It has other values unless the earlier state is of the same generation.
     async fn written(
         &self,
+        context: &CallContext,
         type_name: &TypeName,
         mut shown: Json,
         earlier: Option<GeneratorState>,
     ) -> Result<GeneratorState, String> {
-        if let Some(earlier) = earlier.filter(|earlier| earlier.shown[GENERATION] == shown[GENERATION]) {
-            shown[DRAWN_AT] = earlier.shown[DRAWN_AT].clone();
-            return Ok(GeneratorState { shown, values: earlier.values });
-        }
         let settings = Settings::read(type_name, &shown).map_err(|problem| problem.message)?;
-        let values = match settings {
+        let mut replaced = Json::Null;
+        if let Some(earlier) = earlier {
+            if earlier.shown[GENERATION] == shown[GENERATION] {
+                shown[DRAWN_AT] = earlier.shown[DRAWN_AT].clone();
+                return Ok(GeneratorState { shown, values: earlier.values });
+            }
+            if context.operation.as_ref().and_then(restored_apply).is_some() {
+                let values = earlier.values.expose()[REPLACED].clone();
+                shown[DRAWN_AT] = values[DRAWN_AT].as_str().ok_or("its earlier value is gone")?.into();
+                return Ok(GeneratorState { shown, values: Secret::new(values) });
+            }
+            if Settings::read(type_name, &earlier.shown).ok().as_ref() != Some(&settings) {
+                replaced = earlier.values.into_exposed();
+                replaced[REPLACED] = Json::Null;
+                replaced[DRAWN_AT] = earlier.shown[DRAWN_AT].clone();
+            }
+        }
+        let drawn = match settings {
             Settings::Password(_) => settings.draw()?,
             Settings::KeyPair(_) => {
                 blocking::spawn(move || settings.draw()).await.map_err(|error| error.message)??
             }
         };
+        let mut values = drawn.into_exposed();
+        values[REPLACED] = replaced;
         shown[DRAWN_AT] = in_words(self.0.now()).into();
-        Ok(GeneratorState { shown, values })
+        Ok(GeneratorState { shown, values: Secret::new(values) })
     }
 }
 
@@ -230,10 +250,11 @@ impl ResourcePlugin for GeneratorPlugin {
 
     async fn create_with_private(
         &self,
-        _: &CallContext,
+        context: &CallContext,
         request: CreateRequest,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
-        let written = self.written(&request.resource_type, request.properties.into_exposed(), None).await;
+        let written =
+            self.written(context, &request.resource_type, request.properties.into_exposed(), None).await;
         // The id is a part of the values' marks, so a generator that is declared again must get another.
         Ok(write_result(Operation::Create, ids::mint("gen").into(), written))
     }
@@ -258,13 +279,14 @@ impl ResourcePlugin for GeneratorPlugin {
 
     async fn update_with_private(
         &self,
-        _: &CallContext,
+        context: &CallContext,
         request: UpdateRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let earlier = private.as_ref().and_then(GeneratorState::read);
-        let written =
-            self.written(&request.resource_type, request.desired_properties.into_exposed(), earlier).await;
+        let written = self
+            .written(context, &request.resource_type, request.desired_properties.into_exposed(), earlier)
+            .await;
         Ok(write_result(Operation::Update, request.native_id, written))
     }
 }
