@@ -1,12 +1,13 @@
 //! Builds an operation's result.
 
-use crate::durable_state::{FirstFailure, TrackKey};
+use crate::durable_state::{CancelMode, FirstFailure, TrackKey};
 use crate::progress::Progress;
 use crate::recovery::Recovery;
 use crate::restored;
+use crate::stack_outcomes::is_done;
 use crate::step_outcome::canceled;
 use formwork_core_model::{
-    Action, Condition, ErrorCode, Failure, Json, NativeId, OperationKind, OperationStatus, StepId,
+    Action, Condition, ErrorCode, Failure, Json, NativeId, OperationKind, OperationStatus, Step, StepId, Undo,
 };
 use formwork_planner::dropped_message;
 use serde_json::json;
@@ -25,7 +26,7 @@ pub(crate) fn final_result(
     if let Some(failure) = recovery.interruption(progress) {
         return (OperationStatus::Failed, Some(failure));
     }
-    match &progress.facts.first_failure {
+    match progress.facts.first_failure.as_ref().filter(|_| !is_cancel_too_late(progress)) {
         Some(_) if recovery.restored => (OperationStatus::Failed, Some(restored::not_continued())),
         Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),
         Some(FirstFailure::Step(_)) if progress.plan.kind == OperationKind::Delete => {
@@ -37,6 +38,19 @@ pub(crate) fn final_result(
             None => (OperationStatus::Succeeded, with_dropped_values(progress, leaks(progress))),
         },
     }
+}
+
+/// Whether a cancel has left no change unmade and none to roll back. The operation then ends as if there had been none.
+pub(crate) fn is_cancel_too_late(progress: &Progress) -> bool {
+    let stands = |step: &Step| {
+        let is_undone = progress.layout.rolls_back(step.id)
+            && step.undo != Undo::Nothing
+            && progress.made_by(step.id).is_some();
+        step.action == Action::NoOp || is_done(progress, step) && !is_undone
+    };
+    progress.facts.canceled == Some(CancelMode::Graceful)
+        && progress.facts.failures.is_empty()
+        && progress.plan.steps.iter().all(stands)
 }
 
 /// The operation's failure, built from that of the first step that failed. Its metadata names the resource, and

@@ -2,6 +2,7 @@
 //!
 //! The driver finds them by reads at the end. A cancel or a crash loses them, and they are then reported as drift.
 
+use crate::finish::is_cancel_too_late;
 use crate::progress::Progress;
 use crate::surviving_objects::SurvivingObjectCheck;
 use crate::{Act, may_overlap};
@@ -23,8 +24,9 @@ impl SideEffectReads {
         surviving_objects: &SurvivingObjectCheck,
         actions: &mut Vec<Act>,
     ) -> bool {
+        let is_canceled = progress.facts.canceled.is_some() && !is_cancel_too_late(progress);
         // The user is told to repair damage as drift.
-        if progress.facts.canceled.is_some() || surviving_objects.damage().is_some() {
+        if is_canceled || surviving_objects.damage().is_some() {
             return false;
         }
         let has_written = |step: &Step| {

@@ -3,6 +3,7 @@
 //! Two objects of a provider can overlap although nothing shows it, as two grants on one table do. The driver therefore
 //! reads the others before the deletes and again at the end. The check is repeated after a crash, so it has no record.
 
+use crate::finish::is_cancel_too_late;
 use crate::progress::Progress;
 use crate::{Act, may_be_shared};
 use formwork_core_model::{Failure, PinnedType, Step};
@@ -24,7 +25,7 @@ pub fn may_overlap(pinned: &PinnedType) -> bool {
 impl SurvivingObjectCheck {
     /// Starts the check if it is due. Returns whether the operation has to wait for it.
     pub(crate) fn delays_finish(&mut self, progress: &Progress, actions: &mut Vec<Act>) -> bool {
-        if progress.facts.first_failure.is_some() {
+        if progress.facts.first_failure.is_some() && !is_cancel_too_late(progress) {
             return false;
         }
         let has_deleted = |step: &Step| {

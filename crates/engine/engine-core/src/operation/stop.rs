@@ -5,7 +5,7 @@ use crate::durable_state::{CancelMode, Phase, TrackKey};
 use crate::live::{Activity, PendingCall};
 use crate::schedule::{Blocked, Consequence, StepState};
 use crate::step_outcome::canceled;
-use crate::{Act, CallId, events, rollback, step_object};
+use crate::{Act, CallId, events, finish, rollback, step_object};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Entry, EventStatus, IntentKind, Outcome, StepId, Timestamp, Undo};
 use std::collections::BTreeSet;
@@ -238,6 +238,7 @@ impl Operation {
         self.progress.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
             && self.progress.facts.canceled != Some(CancelMode::Forced)
             && !self.recovery.restored
+            && !finish::is_cancel_too_late(&self.progress)
     }
 
     /// Advances the rollback by one move. Returns whether it made progress.

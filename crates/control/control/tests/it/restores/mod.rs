@@ -401,15 +401,15 @@ async fn a_cancel_restores_unless_it_is_forced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancel_during_the_last_step_says_that_all_changes_are_live() {
+async fn a_cancel_during_the_last_step_lets_the_apply_succeed() {
     let bench = Bench::with(things("web=1")).await;
     let World { control, admin, provider, .. } = &bench.world;
     provider.next(Operation::Update, "web", How::Slow(Duration::from_secs(5)));
     let apply = bench.start(things("web=2")).await;
     provider.saw(Operation::Update, "web").await;
     control.operations.cancel(admin, &apply, false).await.unwrap();
-    let reason = bench.outcomes(&apply).await;
-    assert!(reason.contains("all of its changes are live"), "{reason}");
+    bench.world.succeeds(&apply).await;
+    assert!(control.instance.restore_report(&apply).await.unwrap().is_none());
     assert_eq!(bench.objects(), "web=2");
 }
 
