@@ -118,7 +118,7 @@ async fn start(
     let client = session.client().clone().with_timeout(None);
     let query = session.in_environment(query);
     let send = async || Ok(client.request(method, path, &query, body).await?.body.unwrap_or_default());
-    lock_wait::retry(session, replans, send).await
+    lock_wait::retry(session, replans, async || session.start(send()).await).await
 }
 
 /// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
@@ -416,6 +416,9 @@ async fn follow_with(
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
                 let outcomes = Box::pin(Outcomes::fetch(session, operation)).await?;
+                if outcomes.is_success() && session.was_interrupted() {
+                    progress.note("too late to cancel: every step had started, and all changes are made");
+                }
                 let counts = &outcomes.details.resource_counts;
                 progress.end(&Ending::Over { end: &end, is_success: outcomes.is_success(), counts, next });
                 return Ok(Some(outcomes));

@@ -457,7 +457,7 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
     let planned = review.answer.as_ref().and_then(|answer| decode::<FormaResult>(answer).ok());
     let warnings =
         planned.filter(|planned| shortfall(&planned.plan).is_some()).map(|planned| planned.plan.warnings);
-    let send = async || post_apply(session, id, decisions, &[]).await;
+    let send = async || session.start(Box::pin(post_apply(session, id, decisions, &[]))).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     if let Some(warnings) = &warnings {
         error::print_details_in(warnings, Severity::Warning, &Arc::default());

@@ -62,6 +62,11 @@ pub(crate) enum CommandError {
     /// A signal came while the command was running another operation, before it began its own.
     #[error("interrupted; the command's own operation was not started")]
     Interrupted,
+    /// A signal came while a server had the request to start an operation.
+    #[error(
+        "interrupted before the server answered; `formwork history` shows whether the operation had started"
+    )]
+    Unanswered,
     /// A file can't be read.
     #[error("cannot read `{}`", path.display())]
     Read { path: PathBuf, source: io::Error },
@@ -227,7 +232,7 @@ impl CommandError {
             }
             Self::AllFormae(error) if error.is_usage() => Exit::Usage,
             Self::ListedForma { error, .. } => error.exit(),
-            Self::Interrupted => Exit::Interrupted,
+            Self::Interrupted | Self::Unanswered => Exit::Interrupted,
             _ => Exit::Failed,
         }
     }

@@ -12,11 +12,14 @@ use crate::args::{self, Global};
 use crate::context::context;
 use crate::error::CommandError;
 use crate::ui::activity::{self, Phase};
+use crate::ui::say;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Involvement, Need, Planned, Requester};
 use formwork_core_model::{OperationId, OperationKind};
+use formwork_diagnostics::clean;
 use lock_wait::LockWait;
+use serde_json::Value;
 use signals::Signals;
 use std::num::NonZeroU16;
 use supervision::Supervision;
@@ -32,6 +35,8 @@ pub(crate) struct Session {
     parallelism: Option<NonZeroU16>,
     review_source: Option<String>,
     supervision: Option<Supervision>,
+    /// The id by which a server finds the operation of this command, until its own id is known.
+    invocation: Option<String>,
 }
 
 impl Session {
@@ -52,6 +57,7 @@ impl Session {
             parallelism: global.parallelism,
             review_source: global.review_source.clone(),
             supervision: None,
+            invocation: None,
         };
         if let Err(error) = session.requester().scope(session.inner.catch_up()).await {
             session.leave().await;
@@ -67,7 +73,10 @@ impl Session {
 
     /// Makes the operations that it starts record their source. `file` is the forma or the template.
     pub(crate) fn report_source(&mut self, global: &Global, file: Option<&std::path::Path>) {
-        self.inner.report_source(&formwork_client::source_report::collect(file, global.message.as_deref()));
+        let mut values = formwork_client::source_report::collect(file, global.message.as_deref());
+        let invocation = self.invocation.insert(formwork_secret::hex(&formwork_secret::random_bytes::<16>()));
+        values.push(("invocation", invocation.clone()));
+        self.inner.report_source(&values);
     }
 
     /// Like [`report_source`](Self::report_source), for the MCP client of this name.
@@ -229,6 +238,36 @@ impl Session {
     /// Names the operation that the command has started, which Ctrl-C and SIGTERM cancel wherever it runs.
     pub(crate) fn set_started(&self, operation: Option<&str>) {
         self.signals.set_started(operation.map(OperationId::from));
+    }
+
+    /// Awaits a request that starts an operation. On Ctrl-C or SIGTERM it hangs up, so that a server starts nothing more,
+    /// and then cancels what that has started already.
+    pub(crate) async fn start(
+        &self,
+        request: impl Future<Output = Result<Value, CommandError>>,
+    ) -> Result<Value, CommandError> {
+        let Some(invocation) = self.invocation.as_deref().filter(|_| !self.is_embedded()) else {
+            return request.await;
+        };
+        self.set_started(Some(invocation));
+        let mut stopping = self.listen();
+        tokio::select! {
+            biased;
+            response = request => {
+                let body = response.as_ref().unwrap_or(&Value::Null);
+                self.set_started(body["command_id"].as_str().or(body["operation_id"].as_str()));
+                return response;
+            }
+            _ = stopping.changed() => {}
+        }
+        if self.stopping() == Stopping::Canceling {
+            match self.client().cancel_operation(invocation, false).await {
+                Ok(canceled) => say(format_args!("canceling operation {}", clean(&canceled.operation.id))),
+                Err(error) if error.api().is_some_and(|refusal| refusal.status == 404) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(CommandError::Unanswered)
     }
 
     fn stopping(&self) -> Stopping {

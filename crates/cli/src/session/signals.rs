@@ -58,7 +58,9 @@ impl Signals {
             let mut request = StopRequest::listen();
             // A closed terminal is no request to stop a server's work.
             let is_request = request.next().await != StopSignal::Hangup;
-            if work.is_busy() || is_request && own.borrow().is_some() {
+            // A cancel would make the rollback of an operation due that this command only settles.
+            let has_work = work.is_busy() && !work.only_awaits_killed_calls();
+            if has_work || is_request && own.borrow().is_some() {
                 // The follower must know of the signal before it sees the operation end.
                 sender.send_replace(Stopping::Canceling);
                 tokio::select! {
@@ -99,7 +101,8 @@ impl Signals {
 }
 
 /// Cancels each operation of the command, including those that start later. It skips the restore (the operation that
-/// undoes an apply) of an apply that it has cancelled, which is part of that cancellation. It never returns.
+/// undoes an apply) of an apply that it has cancelled, which is part of that cancellation. It returns only once nothing
+/// is left but the wait for a killed process's calls.
 async fn cancel_all(client: &Client, work: &OwnWork, own: &watch::Receiver<Option<OperationId>>) {
     let mut canceled = BTreeSet::new();
     loop {
@@ -114,6 +117,9 @@ async fn cancel_all(client: &Client, work: &OwnWork, own: &watch::Receiver<Optio
             }
         }
         tokio::time::sleep(CANCEL_INTERVAL).await;
+        if work.only_awaits_killed_calls() && work.operations().iter().all(|id| canceled.contains(id)) {
+            return;
+        }
     }
 }
 

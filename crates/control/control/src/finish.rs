@@ -10,12 +10,14 @@ use formwork_commands::records::formations::{
 use formwork_commands::records::stacks::{STACK, confirmed, emptied};
 use formwork_commands::records::unmanaged::found_id;
 use formwork_commands::template::{Lineage, RevisionSource, forget_revisions, keep_revision};
-use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
+use formwork_core_model::{
+    Action, Json, OperationId, OperationKind, OperationRecord, OperationStatus, ProjectId, StackId,
+};
 use formwork_deploy::consult::refresh::{needs_refresh, read_log};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
-use formwork_deploy::shared::history::Provenance;
+use formwork_deploy::shared::history::interrupted::InterruptedOperation;
 use formwork_engine::versions::StackVersions;
-use formwork_engine::{ClosedScopes, Ending, Hooks, Reach};
+use formwork_engine::{ClosedScopes, Ending, Hooks, Reach, Resumption};
 use formwork_engine_core::resolve_outputs;
 use formwork_services::services::notifier::Notifier;
 use formwork_services::services::pending_restores::PendingRestores;
@@ -23,6 +25,9 @@ use formwork_store_core::{
     ListQuery, ObjectChange, ObjectWrite, Reader, Record as _, StoreError, StoredRecord,
 };
 use std::sync::Arc;
+
+/// How long a server leaves the interrupted operation of a review open. Its stacks get no drift checks meanwhile.
+const REPEAT_WAIT_MILLIS: u64 = 24 * 3_600_000;
 
 /// The engine's hook for the end of an operation. It also runs on recovery, so it uses nothing from the
 /// request.
@@ -95,8 +100,18 @@ impl Hooks for Finisher {
         Ok(stacks)
     }
 
-    async fn was_served(&self, project: &ProjectId, operation: &OperationId) -> Result<bool, StoreError> {
-        Ok(Provenance::load(&*self.reader, project, operation).await?.is_served)
+    /// A server resumes what a server began, and settles the rest. An approved operation first waits to be applied again.
+    async fn resumption(
+        &self,
+        record: &OperationRecord,
+        idle_millis: u64,
+    ) -> Result<Option<Resumption>, StoreError> {
+        let operation = InterruptedOperation::load(&*self.reader, record.clone()).await?;
+        if operation.is_served {
+            return Ok(Some(Resumption::Whole));
+        }
+        let awaits_repeat = operation.open_review.is_some() && idle_millis < REPEAT_WAIT_MILLIS;
+        Ok((!awaits_repeat).then_some(Resumption::SETTLE))
     }
 
     /// Loads the other stacks whose targets an operation may connect to, which were stored when it started.

@@ -116,6 +116,9 @@ pub struct ClientReport {
     /// The selected environment of that project.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
+    /// The id that a command has drawn for itself. With it, it can cancel an operation whose id it has not received.
+    #[serde(skip)]
+    pub invocation: Option<String>,
 }
 
 /// The pull request that a review is submitted for, according to the client.

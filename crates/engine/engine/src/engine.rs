@@ -80,7 +80,7 @@ impl Engine {
     }
 
     /// Takes over every unfinished operation whose lease has expired, whose owner is dead, or which this owner ran
-    /// before a restart. It resumes those that a server began, and only settles the others.
+    /// before a restart. The hooks decide how much of each is carried out.
     /// An operation that cannot be read is skipped and reported by
     /// [`unreadable`](Self::unreadable).
     ///
@@ -98,11 +98,13 @@ impl Engine {
                 if !self.is_interrupted(&open, is_dead) {
                     continue;
                 }
-                let was_served = match &open.record {
-                    Ok(record) => self.shared.hooks.was_served(&record.project, &record.id).await?,
-                    Err(_) => false,
+                let now = self.shared.clock.now();
+                let idle_millis = open.holder.as_ref().map_or(0, |holder| now.since(holder.expires_at));
+                let resumption = match &open.record {
+                    Ok(record) => self.shared.hooks.resumption(record, idle_millis).await?,
+                    Err(_) => Some(Resumption::SETTLE),
                 };
-                let resumption = if was_served { Resumption::Whole } else { Resumption::SETTLE };
+                let Some(resumption) = resumption else { continue };
                 recovered.extend(self.recover_one(&open, is_dead, resumption).await?);
             }
             Ok(recovered)

@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// The request header in which a client reports where a change comes from. Its value is a query string with any of
-/// `host`, `account`, `commit`, `commit_url`, `dirty`, `file`, `message` and `mcp_client`.
+/// `host`, `account`, `commit`, `commit_url`, `dirty`, `file`, `message`, `mcp_client` and `invocation`. A cancel
+/// accepts its own `invocation` in place of the id of the running operation that was started with the same one.
 pub const SOURCE_HEADER: &str = "formwork-source";
 
 /// The most characters of each value in [`SOURCE_HEADER`]. A server cuts longer ones.

@@ -34,6 +34,7 @@ pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
         mcp_client: text("mcp_client"),
         project: text("project"),
         environment: text("environment"),
+        invocation: text("invocation"),
     })
 }
 

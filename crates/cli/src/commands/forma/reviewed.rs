@@ -64,7 +64,8 @@ impl PlanWorkflow<'_> {
                 query.push(("simulate", "true"));
             }
             let query = session.in_environment(&query);
-            send_request(session, HttpMethod::Post, &path, &query, Some(&body), sources).await
+            let response = send_request(session, HttpMethod::Post, &path, &query, Some(&body), sources);
+            if self.simulate { response.await } else { session.start(Box::pin(response)).await }
         };
         let mut response = lock_wait::retry(session, lock_wait::NEVER, send).await;
         if response.as_ref().is_err_and(|error| self.options.source.finds_moved(error)) {

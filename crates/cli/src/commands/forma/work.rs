@@ -323,7 +323,7 @@ impl PlanWorkflow<'_> {
         reads_less: bool,
     ) -> Result<Value, CommandError> {
         if reads_less && self.options.refresh.narrow() {
-            let answer = Box::pin(self.send(session, request, parked, sources)).await;
+            let answer = self.send(session, request, parked, sources).await;
             self.options.refresh.widen();
             match answer {
                 Err(CommandError::Refused { error, .. }) if error.status < 500 => {}
@@ -667,7 +667,7 @@ impl PlanWorkflow<'_> {
         let is_fixed = request.simulate || request.plan_hash.is_some() || request.plan.is_some();
         let replans = if is_fixed || matches!(self.route, Route::Formation(_)) { NEVER } else { OUTDATED };
         loop {
-            let send = async || Box::pin(self.send(session, request, parked, sources)).await;
+            let send = async || self.send(session, request, parked, sources).await;
             let response = match lock_wait::retry(session, replans, send).await {
                 Err(error) if self.options.source.finds_moved(&error) => continue,
                 response => response?,
@@ -682,8 +682,20 @@ impl PlanWorkflow<'_> {
         }
     }
 
-    /// Sends the request with the user's decisions and its project.
+    /// Sends the request once. Ctrl-C cancels the operation that it starts.
     async fn send(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        parked: Option<&Parked>,
+        sources: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        let response = Box::pin(self.post(session, request, parked, sources));
+        if request.simulate { response.await } else { session.start(response).await }
+    }
+
+    /// Sends the request with the user's decisions and its project.
+    async fn post(
         &self,
         session: &Session,
         request: &FormaCommand,

@@ -120,6 +120,26 @@ fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
 }
 
 #[test]
+fn one_signal_ends_the_wait_for_a_killed_call_and_cancels_nothing() {
+    let world = with_project(World::new());
+    run(&world, "apply net.pkl --environment prod --yes").ok();
+    let destroy = "destroy net.pkl --environment prod --yes";
+    let mut killed = stalled(&world, never_arrives(Operation::Delete), command(&world, destroy));
+    killed.kill().expect("it runs");
+    drop(finish(killed));
+    release(&world);
+
+    let log = world.home.path().join("stderr");
+    let stderr = std::fs::File::create(&log).expect("a file");
+    let child = command(&world, destroy).stderr(stderr).spawn().expect("it starts");
+    wait_for("the wait", || std::fs::read_to_string(&log).is_ok_and(|said| said.contains("waiting until")));
+    signal(&child, Signal::TERM);
+    finish(child).exits(130);
+    let listed = run(&world, "command list --output-consumer machine").ok().json();
+    assert_eq!(listed["Commands"][0]["State"], "InProgress");
+}
+
+#[test]
 fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() {
     let world = with_project(World::new());
     run(&world, "apply net.pkl --environment prod --plan-out net.plan").ok();

@@ -14,8 +14,8 @@ use crate::error::SessionError;
 use crate::project_file::Project;
 use formwork_control::{Control, InterruptedOperation, RestoreDeletes, RestoreStatus};
 use formwork_core_model::restore::{restore_id, restored_apply};
-use formwork_core_model::{OperationId, OperationKind, OperationRecord, OperationStatus};
-use formwork_engine::{Clock as _, Finished, OperationHandle, Resumption, SystemClock};
+use formwork_core_model::{OperationId, OperationKind, OperationRecord, OperationStatus, Timestamp};
+use formwork_engine::{Clock as _, Finished, OperationHandle, Resumption, SystemClock, Waiting, WaitsFor};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,6 +52,8 @@ struct ResumerState {
     left: BTreeSet<OperationId>,
     /// The operations that were taken over.
     taken: Vec<OperationRecord>,
+    /// When the last of them was.
+    taken_at: Timestamp,
 }
 
 impl Resumer {
@@ -60,7 +62,7 @@ impl Resumer {
     }
 
     /// Settles the operations that are this command's to settle, and reports each other one once. A review or a saved plan
-    /// can go on only while its operation is open, so that is left until its locks are needed.
+    /// can go on only while its operation is open, so that is left.
     pub(super) async fn catch_up(&self) -> Result<(), SessionError> {
         let mut operations = self.control.instance.interrupted().await?;
         operations.retain(|operation| operation.saved_as.is_none() || !self.is_own(operation));
@@ -68,10 +70,11 @@ impl Resumer {
     }
 
     /// Settles the `holder` of a lock if it is interrupted, or all such operations if the holder is unknown. Returns whether
-    /// one has ended.
+    /// one has ended. Only a cancel ends the operation of a review, since its approval would go with it.
     pub(super) async fn release(&self, holder: Option<&str>) -> Result<bool, SessionError> {
         let mut operations = self.control.instance.interrupted().await?;
         operations.retain(|operation| holder.is_none_or(|holder| operation.record.id.as_str() == holder));
+        operations.retain(|operation| operation.open_review.is_none());
         self.end_each(operations, Involvement::Found).await
     }
 
@@ -224,6 +227,17 @@ impl Resumer {
         })
     }
 
+    /// Whether this process does nothing but wait for the calls of a killed one. The next command can do that as well.
+    pub(super) fn only_awaits_killed_calls(&self) -> bool {
+        let taken_at = self.memory.lock().taken_at;
+        let is_killed_call = |step: &Waiting| {
+            step.since <= taken_at && matches!(step.on, WaitsFor::Resolution(_) | WaitsFor::Provider(_))
+        };
+        let operations = &self.control.operations;
+        let waits: Vec<Waiting> = operations.running().iter().flat_map(|id| operations.waiting(id)).collect();
+        !waits.is_empty() && waits.iter().all(is_killed_call)
+    }
+
     /// Resumes an operation, or starts the restore of one that has ended. Returns `None` if another process was first.
     async fn take_over(
         &self,
@@ -260,6 +274,7 @@ impl Resumer {
             });
         }
         let resumption = self.resumption(&record.id, involvement).await?;
+        self.memory.lock().taken_at = SystemClock.now();
         let Some(handle) = self.control.instance.resume(&record.id, resumption).await? else {
             return Ok(None);
         };

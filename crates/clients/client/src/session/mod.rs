@@ -106,6 +106,11 @@ impl OwnWork {
         }
     }
 
+    /// Whether it is only a wait for the calls of a killed process.
+    pub fn only_awaits_killed_calls(&self) -> bool {
+        self.0.host().is_some_and(|host| host.resumer().only_awaits_killed_calls())
+    }
+
     /// Whether an operation or the work of a deployed agent is running.
     pub fn is_busy(&self) -> bool {
         self.0.host().is_some_and(Host::is_busy)

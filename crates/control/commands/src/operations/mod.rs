@@ -18,14 +18,16 @@ use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_deploy::approval::{Approvals, ReviewRecord};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::Provenance;
+use formwork_deploy::shared::history::interrupted::InterruptedOperation;
 use formwork_deploy::shared::restore::{self, ReportDoc, RestoreStatus};
 use formwork_deploy::shared::secrets::later_secrets::redact_failures;
-use formwork_engine::Waiting;
+use formwork_engine::{Resumption, Waiting};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::{Reader, Store};
 use futures_util::future::BoxFuture;
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -182,6 +184,51 @@ impl Operations {
         ReviewRecord::load(&*self.services.reader, &id).await.ok()?
     }
 
+    /// If `id` is the one that the calling command has drawn for itself, the id of its running operation; otherwise `id`.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn resolve_invocation(
+        &self,
+        principal: &Principal,
+        id: OperationId,
+    ) -> Result<OperationId, ControlError> {
+        let reader = &*self.services.reader;
+        let own = principal.via.report.as_ref().and_then(|report| report.invocation.as_deref());
+        if own == Some(id.as_str()) {
+            for record in reader.open_operations().await?.into_iter().filter_map(|open| open.record.ok()) {
+                let about = Provenance::load(reader, &record.project, &record.id).await?;
+                if record.actor == principal.actor && about.invocation.as_deref() == own {
+                    return Ok(record.id);
+                }
+            }
+        }
+        Ok(id)
+    }
+
+    /// The permits to start an operation on each of its stacks, which its review may give. With `are_implied`, the
+    /// principal needs no permission.
+    async fn permits_to_start(
+        &self,
+        principal: &Principal,
+        record: &OperationRecord,
+        are_implied: bool,
+    ) -> Result<Vec<Permit>, ControlError> {
+        let starter = match self.review_of(record).await {
+            Some(review) => self.approvals.applier(principal, &review).await?,
+            None => principal.clone(),
+        };
+        let mut permits = Vec::new();
+        for request in access_requests(record, Intent::Start) {
+            permits.push(if are_implied {
+                Permit::implied(self.authoriser.decision_record(&starter, &request, record.id.as_str()))
+            } else {
+                self.authoriser.permit(&starter, &request, record.id.as_str()).await?
+            });
+        }
+        Ok(permits)
+    }
+
     /// Asks an operation to stop, whichever process runs it; `force` also skips its rollback, and gives up its restore.
     /// Requires the permission to start it, on each of its stacks, which its review may give. Whoever started
     /// it needs none, except for `force`.
@@ -197,24 +244,14 @@ impl Operations {
         Box::pin(async move {
             let reader = &self.services.reader;
             let record = self.record(principal, id).await?;
-            let starter = match self.review_of(&record).await {
-                Some(review) => self.approvals.applier(principal, &review).await?,
-                None => principal.clone(),
-            };
-            let mut permits = Vec::new();
-            for request in access_requests(&record, Intent::Start) {
-                permits.push(if principal.actor == record.actor && !force {
-                    Permit::implied(self.authoriser.decision_record(&starter, &request, id.as_str()))
-                } else {
-                    self.authoriser.permit(&starter, &request, id.as_str()).await?
-                });
-            }
+            let permits =
+                self.permits_to_start(principal, &record, principal.actor == record.actor && !force).await?;
             let has_ended = record.status.is_final();
             if has_ended && !(force && self.awaits_restore(&record).await?) {
                 return Ok(());
             }
             // Audit before canceling. The effects of the cancellation are in the operation's own journal.
-            let detail = serde_json::json!({ "cancel": true, "force": force });
+            let detail = json!({ "cancel": true, "force": force });
             for permit in permits {
                 self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
             }
@@ -232,6 +269,34 @@ impl Operations {
             // If this process runs it, it need not wait until it finds the stored request.
             self.services.runs.cancel(id, force).await;
             Ok(())
+        })
+    }
+
+    /// Makes a server go on with the interrupted operation of a review, which needs the permission to start it. Returns
+    /// `false` if there is none. A command without a server resumes it while it follows it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub fn resume_review<'a>(
+        &'a self,
+        principal: &'a Principal,
+        review: &'a str,
+    ) -> BoxFuture<'a, Result<bool, ControlError>> {
+        Box::pin(async move {
+            let Services { reader, runs, .. } = &*self.services;
+            for record in runs.interrupted().await?.into_iter().filter_map(|open| open.record.ok()) {
+                let InterruptedOperation { record, open_review, .. } =
+                    InterruptedOperation::load(&**reader, record).await?;
+                if runs.is_server() && open_review.as_deref() == Some(review) && follows(principal, &record) {
+                    for permit in self.permits_to_start(principal, &record, false).await? {
+                        self.store
+                            .audit(permit.record(record.id.as_str(), json!({ "resume": true })))
+                            .await?;
+                    }
+                    return Ok(runs.resume(&record.id, Resumption::Whole).await?.is_some());
+                }
+            }
+            Ok(false)
         })
     }
 

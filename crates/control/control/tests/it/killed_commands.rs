@@ -5,8 +5,8 @@ use crate::effects::{allow, with};
 use crate::generators::{add_generator, generated, rotation, stack, things};
 use crate::world::{World, open};
 use formwork_control::{
-    ApplyForma, Control, ControlOptions, DestroyForma, DestroySelector, OutsideTypes, PluginTypes,
-    RequestOptions, RestoreStatus,
+    ApplyForma, ClientReport, Control, ControlOptions, DestroyForma, DestroySelector, OutsideTypes,
+    PluginTypes, Principal, Proposal, RequestOptions, RestoreStatus, Submission,
 };
 use formwork_core_model::{ErrorCode, InstanceKey, Json, OperationId};
 use formwork_engine::EngineOptions;
@@ -57,6 +57,23 @@ impl Scene {
         self.server.operations.wait(operation).await.unwrap();
         let record = self.server.operations.record(&self.world.admin, operation).await.unwrap();
         assert_eq!(record.failure.unwrap().code, ErrorCode::Canceled.as_str());
+    }
+
+    /// Kills the command that applies an approved release of [`pair`]. Returns the review and its operation.
+    async fn kill_review(&mut self) -> (String, OperationId) {
+        let World { control, admin, provider, .. } = &self.world;
+        let proposal = Proposal::Apply(self.world.request(pair(&json!(2))));
+        let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+        let id = control.reviews.submit(admin, submission, |_| json!({})).await.unwrap().id;
+        control.reviews.approve(&self.world.approver().await, &id, None, None).await.unwrap();
+        provider.next(Operation::Update, "first", How::DoneAndHang);
+        let applied = control.reviews.apply(admin, &id, &RequestOptions::default()).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        control.instance.shutdown(Duration::ZERO).await;
+        self.world.control = self.server.clone();
+        tokio::time::sleep(10 * crate::MINUTE).await;
+        assert!(self.server.instance.recover(&|_| true).await.unwrap().is_empty());
+        (id, applied.operation.unwrap())
     }
 
     /// A property of each object, by the order of their names.
@@ -188,4 +205,63 @@ async fn whoever_started_an_operation_may_cancel_it_without_a_permission() {
     control.operations.cancel(&demoted, &operation, false).await.unwrap();
     control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.values("value"), json!([2, 1]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_killed_review_keeps_its_approval_until_it_is_applied_again() {
+    let mut scene = Scene::with(pair(&json!(1))).await;
+    let (review, operation) = scene.kill_review().await;
+    let mut other = scene.world.request(pair(&json!(3)));
+    other.options.force = true;
+    let locked = scene.server.formae.apply(&scene.world.admin, other).await.unwrap_err();
+    assert!(locked.message.contains(&format!("`formwork review apply {review}`")), "{}", locked.message);
+
+    let operations = &scene.server.operations;
+    let reader = scene.world.caller("bob", &[allow("stacks:ListStacks", "stack:*")]);
+    assert_eq!(operations.resume_review(&reader, &review).await.unwrap_err().code, ErrorCode::Forbidden);
+    assert!(!operations.resume_review(&scene.world.admin, "another").await.unwrap());
+    assert_eq!(scene.values("value"), json!([2, 1]));
+
+    assert!(operations.resume_review(&scene.world.admin, &review).await.unwrap());
+    scene.world.succeeds(&operation).await;
+    assert_eq!(scene.values("value"), json!([2, 2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_settles_a_killed_review_after_a_cancel_or_a_day() {
+    for is_canceled in [true, false] {
+        let mut scene = Scene::with(pair(&json!(1))).await;
+        let (review, operation) = scene.kill_review().await;
+        let World { control, admin, .. } = &scene.world;
+        if is_canceled {
+            control.operations.cancel(admin, &operation, false).await.unwrap();
+        } else {
+            tokio::time::sleep(24 * 60 * crate::MINUTE).await;
+        }
+        assert_eq!(control.instance.recover(&|_| true).await.unwrap().len(), 1);
+        control.operations.wait(&operation).await.unwrap();
+        assert!(!control.operations.resume_review(admin, &review).await.unwrap());
+        assert_eq!(scene.values("value"), json!([2, 1]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_finds_only_its_own_operation_by_its_invocation() {
+    let scene = Scene::with(pair(&json!(1))).await;
+    let World { control, admin, provider, .. } = &scene.world;
+    let command = |invocation: &str| {
+        let mut caller = admin.clone();
+        let report = ClientReport { invocation: Some(invocation.to_owned()), ..ClientReport::default() };
+        caller.via.report = Some(Arc::new(report));
+        caller
+    };
+    provider.next(Operation::Update, "first", How::Slow(Duration::from_secs(5)));
+    let applied = control.formae.apply(&command("own"), scene.world.request(pair(&json!(2)))).await.unwrap();
+
+    let stranger = Principal { actor: "stranger".into(), ..command("own") };
+    for (caller, id) in [(command("other"), "other"), (stranger, "own")] {
+        assert_eq!(control.operations.resolve_invocation(&caller, id.into()).await.unwrap().as_str(), id);
+    }
+    let found = control.operations.resolve_invocation(&command("own"), "own".into()).await.unwrap();
+    assert_eq!(Some(found), applied.operation);
 }

@@ -16,9 +16,6 @@ use serde_json::json;
 use std::sync::Arc;
 
 const BEING_CREATED: &str = "being created";
-/// The advice for an operation whose process is gone.
-const RESUMED_BY: &str =
-    "A server or the next `apply` in its project and environment recovers it, and `cancel` stops it.";
 
 /// Whether an error is for a target that another operation is creating.
 pub(crate) fn is_for_creation(error: &ControlError) -> bool {
@@ -85,7 +82,8 @@ impl LockChecker {
         };
         let report = principal.via.report.as_deref().cloned().unwrap_or_default();
         let operation = InterruptedOperation::load(&*self.services.reader, record).await?;
-        Ok(operation.may_be_resumed_in(report.project.as_deref(), report.environment.as_deref()))
+        Ok(operation.open_review.is_none()
+            && operation.may_be_resumed_in(report.project.as_deref(), report.environment.as_deref()))
     }
 
     /// The error for a lock that the caller needs and another operation holds.
@@ -118,10 +116,25 @@ impl LockChecker {
         meta["server"] = server.into();
         meta["since_ms"] = json!(holder.since);
         meta["lease_expires_ms"] = json!(holder.expires_at);
-        let (state, advice) =
-            if is_gone { (". That process is gone", RESUMED_BY) } else { ("", "Wait for it or cancel it.") };
+        let state = if is_gone { ". That process is gone" } else { "" };
+        let advice = match record.filter(|_| is_gone) {
+            Some(record) => self.way_to_end(record).await,
+            None => "Wait for it or cancel it.".to_owned(),
+        };
         let message = format!("{sentence} operation '{}'{details}{state}. {advice}", holder.operation);
         ControlError::new(ErrorCode::OperationInProgress, message).with_meta(meta)
+    }
+
+    /// The advice for an operation whose process is gone.
+    async fn way_to_end(&self, record: OperationRecord) -> String {
+        match InterruptedOperation::load(&*self.services.reader, record).await {
+            Ok(InterruptedOperation { record, open_review: Some(review), .. }) => format!(
+                "Finish it with `formwork review apply {review}`, or give up its approval with `formwork cancel {}`.",
+                record.id
+            ),
+            _ => "A server or the next `apply` in its project and environment recovers it, and `cancel` stops it."
+                .to_owned(),
+        }
     }
 
     /// The error for a plan that the engine does not begin.

@@ -123,10 +123,14 @@ impl Starter {
             let message = "The credential ended or lost permissions, or the client left, while the plan was made. Nothing was started.";
             return Err(ControlError::new(ErrorCode::Unauthorized, message));
         }
-        match self.engine.begin(begin).await {
-            Ok(_) => Ok(Started { operation: Some(operation.id), shown }),
-            Err(error) => Err(self.begin_error(caller, error, &shown.plan, &operation).await),
+        if let Err(error) = self.engine.begin(begin).await {
+            return Err(self.begin_error(caller, error, &shown.plan, &operation).await);
         }
+        // A client that has left meanwhile found no operation to cancel.
+        if caller.via.cutoff.is_set() {
+            self.engine.cancel(&operation.id, false).await;
+        }
+        Ok(Started { operation: Some(operation.id), shown })
     }
 
     /// Gathers all that is written in the transaction which begins an operation.

@@ -17,6 +17,7 @@ pub(super) fn provenance(
 ) -> Provenance {
     let notes = &prepared.notes;
     let mut report = principal.via.report.as_deref().cloned().unwrap_or_default();
+    let invocation = report.invocation.take();
     let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
     // For a review or a saved plan, describe the source as the planning client reported it.
     if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
@@ -46,6 +47,7 @@ pub(super) fn provenance(
         variables: notes.variables.clone(),
         files: notes.files.clone(),
         is_served: false,
+        invocation,
         saved_plan: notes.applied_as,
         review_id: review.map(|review| review.id.clone()),
         submitted_by: review.map(|review| review.doc.submitter.name.clone()),

@@ -17,6 +17,10 @@ impl RunningOperations {
         Self(engine)
     }
 
+    pub fn is_server(&self) -> bool {
+        self.0.is_server()
+    }
+
     pub fn running(&self) -> Vec<OperationHandle> {
         self.0.running()
     }

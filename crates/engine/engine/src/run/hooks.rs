@@ -2,11 +2,11 @@
 //!
 //! `control` is the crate above the engine, which keeps the records of stacks and formations.
 
-use crate::Reach;
+use crate::{Reach, Resumption};
 use async_trait::async_trait;
 use formwork_core_model::{
-    Action, Event, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Step,
-    Timestamp,
+    Action, Event, Failure, OperationId, OperationRecord, OperationStatus, Plan, ProjectId, Row, RowRef,
+    StackId, Step, Timestamp,
 };
 use formwork_engine_core::StackOutcome;
 use formwork_store_core::{ObjectWrite, StoreError};
@@ -38,12 +38,16 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(Reach::Project)
     }
 
-    /// Whether a server began an operation, and not a command that ran it itself.
+    /// How a server takes over an operation whose lease expired this long ago; `None` leaves it open.
     ///
     /// # Errors
     /// [`StoreError`].
-    async fn was_served(&self, _project: &ProjectId, _operation: &OperationId) -> Result<bool, StoreError> {
-        Ok(true)
+    async fn resumption(
+        &self,
+        _record: &OperationRecord,
+        _idle_millis: u64,
+    ) -> Result<Option<Resumption>, StoreError> {
+        Ok(Some(Resumption::Whole))
     }
 }
 

@@ -79,7 +79,7 @@ async fn cancel(
 ) -> RouteResult {
     let reader = BodyReader { optional: true, ..BodyReader::open(app.options.body) };
     let body: CancelOperation = reader.read(&app, &principal, request).await?;
-    let id = OperationId::from(id);
+    let id = app.control.operations.resolve_invocation(&principal, id.into()).await?;
     app.control.operations.cancel(&principal, &id, body.force).await?;
     json(StatusCode::ACCEPTED, &views::operation(&app.control.operations.get(&principal, &id).await?))
 }

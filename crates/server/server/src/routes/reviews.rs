@@ -304,6 +304,9 @@ async fn apply(
     let options = control::RequestOptions { dry_run, ..request_options::of_query(&query)? };
     let control = app.control.clone();
     let review = detached(async move {
+        if !dry_run && control.operations.resume_review(&principal, &id).await? {
+            return control.reviews.get(&principal, &id).await;
+        }
         match source {
             Some(source) => control.reviews.apply_if_same(&principal, &id, source, &options).await,
             None => control.reviews.apply(&principal, &id, &options).await,

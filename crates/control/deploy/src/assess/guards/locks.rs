@@ -34,7 +34,7 @@ fn unfinished_work(held: &ControlError, is_alive: bool) -> Diagnostic {
     let (state, hint) = if is_alive {
         ("is in progress", "plan again when it has ended")
     } else {
-        ("was interrupted", "the next change in its project and environment first settles its calls")
+        ("was interrupted", "to finish it, repeat its command")
     };
     let message = format!("{operation} {state}, so this plan may show its unfinished work");
     let warning = Diagnostic::warning(ErrorCode::PlanOutdatedDiagnostic, Path::root(), message);

@@ -31,6 +31,9 @@ pub struct Provenance {
     pub files: BTreeMap<String, String>,
     /// Whether a server began it. Release 0.5.0 and earlier did not record that.
     pub is_served: bool,
+    /// The id that the command which began it has drawn for itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub invocation: Option<String>,
     /// The hash of the saved plan that it applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub saved_plan: Option<PlanHash>,

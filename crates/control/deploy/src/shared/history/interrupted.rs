@@ -4,8 +4,7 @@ use crate::shared::history::{Provenance, StartedIn};
 use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TypeName};
 use formwork_engine::PendingUndo;
-use formwork_services::error::ControlError;
-use formwork_store_core::{Reader, is_restored};
+use formwork_store_core::{Reader, StoreError, is_restored};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,11 +29,13 @@ pub struct InterruptedOperation {
     pub is_served: bool,
     /// The id of its review, or the hash of its saved plan, if applying that again goes on with it.
     pub saved_as: Option<String>,
+    /// The review whose approval its remaining steps still have. Settling it would end that approval.
+    pub open_review: Option<String>,
 }
 
 impl InterruptedOperation {
     /// Reads where an operation was started, and whether its cancellation was requested.
-    pub fn load(reader: &dyn Reader, record: OperationRecord) -> BoxFuture<'_, Result<Self, ControlError>> {
+    pub fn load(reader: &dyn Reader, record: OperationRecord) -> BoxFuture<'_, Result<Self, StoreError>> {
         Box::pin(async move {
             // A restore belongs to the command that began its apply.
             let apply = restored_apply(&record.id).unwrap_or_else(|| record.id.clone());
@@ -45,6 +46,8 @@ impl InterruptedOperation {
             let is_canceled = cancel.is_some();
             // A coding assistant cannot apply a plan twice.
             let is_repeatable = !is_inert && !is_canceled && about.report.mcp_client.is_none();
+            let has_approved_steps = is_repeatable && apply == record.id && !record.status.is_final();
+            let open_review = about.review_id.clone().filter(|_| has_approved_steps);
             let saved_as = about.review_id.or(about.saved_plan.map(|hash| hash.to_string()));
             Ok(Self {
                 record,
@@ -55,6 +58,7 @@ impl InterruptedOperation {
                 is_canceled,
                 is_served: about.is_served,
                 saved_as: saved_as.filter(|_| is_repeatable),
+                open_review,
             })
         })
     }
