@@ -29,14 +29,20 @@ struct Cli {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    common_flags::add_json(resource::add_commands(lock_timeout::add_flag(timings::add_flag(
-        eval_limits::add_flags(review_source::add_flag(Cli::command())),
-    ))))
+    common_flags::add_json(resource::add_commands(static_tree()))
 }
 
-/// The command tree for the program's name (`formwork` or `soat`), with `page` as its help.
-fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
-    let mut tree = flag_groups::arrange(command_tree());
+/// The commands that have a derived type.
+fn static_tree() -> clap::Command {
+    lock_timeout::add_flag(timings::add_flag(eval_limits::add_flags(review_source::add_flag(Cli::command()))))
+}
+
+/// The command tree that parses `line`, for the program's name (`formwork` or `soat`), with `page` as its help.
+fn tree_for(line: &[OsString], family: Family, page: subjects::Page) -> clap::Command {
+    // The generated commands take most of the time to build, and a line that starts with another command cannot reach them.
+    let is_static = line.get(1).and_then(|word| word.to_str()).is_some_and(Static::has_subcommand);
+    let commands = if is_static { common_flags::add_json(static_tree()) } else { command_tree() };
+    let mut tree = flag_groups::arrange(commands);
     if family == Family::Soat {
         tree = tree.name("soat").mut_subcommands(|command| {
             let hidden = command.is_hide_set() || NOT_SOAT.contains(&command.get_name());
@@ -68,7 +74,8 @@ pub(crate) fn parse(
     soat_names::plain_force(&mut line);
     soat_names::ask_to_configure(family, &mut line);
     let page = help::take_topic(&mut line);
-    let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of)?;
+    let tree = tree_for(&line, family, page);
+    let (mut tree, parameters) = properties::prepare(tree, &mut line, parameters_of)?;
     // A usage error gets a tip if the line has a command or a flag of another tool.
     let matches = tree.try_get_matches_from_mut(&line);
     let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
@@ -228,7 +235,7 @@ mod tests {
         ] {
             let mut line: Vec<_> = format!("formwork {command} -h").split(' ').map(OsString::from).collect();
             // `parse` would wrap the text to the terminal that runs the test.
-            let tree = tree_for(Family::Formwork, subjects::Page::Main).term_width(100);
+            let tree = tree_for(&line, Family::Formwork, subjects::Page::Main).term_width(100);
             let (tree, _) = properties::prepare(tree, &mut line, |_| Vec::new()).expect(command);
             let help = tree.try_get_matches_from(line).expect_err(command);
             assert_eq!(help.kind(), ErrorKind::DisplayHelp, "{command}");
