@@ -73,9 +73,7 @@ impl Runtime {
 
     /// The options of a server that serves the runtime's routes too, for as long as the runtime lives.
     pub fn server_options(&self) -> ServerOptions {
-        let extensions = Extensions::default()
-            .with(Arc::new(Served(Arc::downgrade(&self.handle()))))
-            .expect("the runtime's fixed routes fit the server's");
+        let extensions = Extensions::unchecked(Arc::new(Served(Arc::downgrade(&self.handle()))));
         ServerOptions { extensions, ..ServerOptions::default() }
     }
 
@@ -144,5 +142,16 @@ impl Extension for Served {
         let answering =
             async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
         Box::pin(crate::causes::scope(causes, answering))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_routes_are_valid_and_fit_the_servers() {
+        let served: Arc<dyn Extension> = Arc::new(Served(Weak::new()));
+        assert_eq!(Extensions::new([served]).err(), None);
     }
 }

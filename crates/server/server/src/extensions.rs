@@ -60,6 +60,11 @@ impl Extensions {
         Ok(Self(list))
     }
 
+    /// One extension whose fixed routes a test checks with [`new`](Self::new). That check is too slow for every command.
+    pub fn unchecked(extension: Arc<dyn Extension>) -> Self {
+        Self(vec![extension])
+    }
+
     /// Appends an extension.
     ///
     /// # Errors
