@@ -89,17 +89,21 @@ impl Stage {
         self.directory.path().join("data")
     }
 
-    /// A home for one sequence, in which the plugin is known already.
+    /// A home for one sequence, in which the plugins are known already.
     pub(crate) fn home(&self) -> io::Result<TempDir> {
         let home = directory()?;
         let data = home.path().join("data");
-        let known = data.join("plugin-cache");
-        fs::create_dir_all(&known)?;
-        fs::set_permissions(&data, fs::Permissions::from_mode(0o700))?;
-        for entry in fs::read_dir(self.data().join("plugin-cache"))? {
-            let entry = entry?;
-            fs::copy(entry.path(), known.join(entry.file_name()))?;
+        for cache in ["plugin-cache", "built-in-plugins"] {
+            let known = data.join(cache);
+            fs::create_dir_all(&known)?;
+            for entry in fs::read_dir(self.data().join(cache))? {
+                let entry = entry?;
+                if entry.file_type()?.is_file() {
+                    fs::copy(entry.path(), known.join(entry.file_name()))?;
+                }
+            }
         }
+        fs::set_permissions(&data, fs::Permissions::from_mode(0o700))?;
         Ok(home)
     }
 

@@ -135,7 +135,7 @@ fn reading_where_nothing_is_stored_creates_nothing() {
 #[test]
 fn what_is_stored_is_for_its_owner_alone() {
     use std::os::unix::fs::PermissionsExt as _;
-    let home = Home::new();
+    let home = Home::empty();
     let _agent = home.agent();
     home.run(&["create-memory", "--name", "m"]).ok();
     let mode =

@@ -36,6 +36,8 @@ pub struct Home {
     directory: TempDir,
     binary: PathBuf,
     environment: Vec<(&'static str, String)>,
+    /// Whether it is given the evaluated schemas of the built-in plugins.
+    gets_schemas: bool,
 }
 
 /// The exit code and output of a command.
@@ -49,15 +51,21 @@ pub struct Ran {
 impl Home {
     /// A home that has nothing but the cached schemas of the built-in plugins.
     pub fn new() -> Self {
-        let home = Self::empty();
-        plugin_cache::copy_into(&home);
+        let home = Self { gets_schemas: true, ..Self::empty() };
+        plugin_cache::copy_into_cache(&home);
         home
     }
 
     /// A home in which Formwork has never run.
     pub fn empty() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        Self { directory, binary: env!("CARGO_BIN_EXE_formwork").into(), environment: Vec::new() }
+        let binary = env!("CARGO_BIN_EXE_formwork").into();
+        Self { directory, binary, environment: Vec::new(), gets_schemas: false }
+    }
+
+    /// Creates the data directory with the schemas, unless this tests a first run. Returns whether it copied them.
+    pub fn prepare_data(&self) -> bool {
+        self.gets_schemas && plugin_cache::copy_into_data(self)
     }
 
     /// Sets a variable for every command from now on.
@@ -114,7 +122,14 @@ impl Home {
     }
 
     pub fn run(&self, arguments: &[&str]) -> Ran {
-        finish(self.command(arguments).spawn().expect("it starts"))
+        // These commands would create the data directory, and evaluate the schemas for it.
+        let writes = arguments.first().is_some_and(|name| *name == "apply" || name.starts_with("create-"));
+        let is_prepared = writes && !self.data().exists() && self.prepare_data();
+        let ran = finish(self.command(arguments).spawn().expect("it starts"));
+        if is_prepared {
+            plugin_cache::remove_unused_data(self);
+        }
+        ran
     }
 
     pub fn run_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Ran {
@@ -145,6 +160,7 @@ impl Home {
     }
 
     pub fn agent_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Agent {
+        self.prepare_data();
         let log = self.path().join("agent.log");
         let file = fs::File::options().create(true).append(true).open(&log).expect("a log file");
         let mut command = self.command(&[&["agent", "start"], arguments].concat());

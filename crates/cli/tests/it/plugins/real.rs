@@ -34,6 +34,7 @@ pub(crate) fn install_from(home: &Home, source: &Path, name: &str) {
     fs::copy(source.join("formae-plugin.pkl"), place.join("formae-plugin.pkl")).expect("copied");
     write_program(&place.join(name), &script_with_deadline(&process, LONG_DEADLINE_MILLIS));
     fs::set_permissions(home.data(), fs::Permissions::from_mode(0o700)).expect("changed");
+    home.prepare_data();
 }
 
 fn copy(from: &Path, to: &Path) {
