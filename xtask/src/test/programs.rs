@@ -87,6 +87,8 @@ pub(crate) struct Build {
 pub(crate) fn build() -> Result<Build, TaskError> {
     let mut command = cargo::command(&["build", "--workspace", "--bins", "--tests", "--locked"]);
     command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
+    // A `RUSTC_WRAPPER` in the environment takes precedence.
+    command.env("CARGO_BUILD_RUSTC_WRAPPER", crate::root().join(".ci/compiler"));
     let shown = process::shown(&command);
     let built = command.output().map_err(|source| TaskError::Run { command: shown.clone(), source })?;
     let messages = String::from_utf8_lossy(&built.stdout).into_owned();

@@ -49,8 +49,12 @@ fn copy_into(home: &Home, parent: &Path) -> bool {
         return false;
     }
     for (name, contents) in &prepared.get_or_insert_with(|| Prepared { changed, files: evaluate() }).files {
-        let file =
-            fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(directory.join(name));
+        let file = fs::File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(directory.join(name));
         file.expect("created").write_all(contents).expect("written");
     }
     true
