@@ -462,7 +462,7 @@ async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> 
     if let Some(warnings) = &warnings {
         error::print_details_in(warnings, Severity::Warning, &Arc::default());
     }
-    follow_applied(session, id, &response).await
+    Box::pin(follow_applied(session, id, &response)).await
 }
 
 /// Finishes the operation of a review, if its command was killed. Returns `None` if there is no such operation.

@@ -73,7 +73,7 @@ impl PlanWorkflow<'_> {
         }
         let response = response?;
         if !self.simulate {
-            return review::follow_applied(session, id, &response).await;
+            return Box::pin(review::follow_applied(session, id, &response)).await;
         }
         print_output(&id.output, &response, || {
             say(format_args!("apply: the source plans the same as the review, which can be applied"));

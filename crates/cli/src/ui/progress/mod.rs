@@ -329,7 +329,7 @@ impl Progress {
         }
         match ending {
             Ending::Over { end, is_success, counts, next } => {
-                self.print_summary(end, *is_success, &tally(counts), *next)
+                self.print_summary(end, *is_success, &tally(counts), *next);
             }
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
                 "exiting: operation {operation} is interrupted; to end it, repeat the command or run `cancel`"
