@@ -422,7 +422,8 @@ async fn a_failed_stack_recovers_with_an_apply_that_finds_it_as_declared() {
 
 #[tokio::test(start_paused = true)]
 async fn webhooks_count_the_changes_that_were_made_and_call_an_incomplete_restore_failed() {
-    for (name, expected) in [("a", "Succeeded: restore of app (1 delete)"), ("box", "Failed: restore of app")]
+    for (name, expected) in
+        [("b", "Succeeded: restore of app (2 delete)"), ("box", "Failed: restore of app (1 delete)")]
     {
         let bench = Bench::with(things("old=1")).await;
         let World { control, admin, .. } = &bench.world;
@@ -430,14 +431,14 @@ async fn webhooks_count_the_changes_that_were_made_and_call_an_incomplete_restor
             json!({ "name": "w", "url": "https://hooks.invalid", "events": ["stacks.operation.*"] });
         control.resources.create(admin, &"webhook".into(), webhook).await.unwrap();
 
-        bench.fail(things(&format!("old=1 {name}=1"))).await;
+        bench.fail(things(&format!("old=1 a=1 {name}=1"))).await;
 
         let deliveries = bench.store.reader().objects(&ListQuery::of_type("webhook_delivery")).await.unwrap();
         let summaries =
             deliveries.items.iter().map(|own| own.doc["system"]["body"]["data"]["summary"].as_str().unwrap());
         let mut summaries: Vec<_> = summaries.map(|summary| summary.split(", by").next().unwrap()).collect();
         summaries.sort_unstable();
-        assert_eq!(summaries, ["Failed: apply of app (1 create)", expected]);
+        assert_eq!(summaries, ["Failed: apply of app (2 create)", expected]);
     }
 }
 
