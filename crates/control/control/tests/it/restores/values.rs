@@ -231,12 +231,15 @@ async fn fail_between_users(bench: &Bench, forma: Json) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restore_gives_all_users_of_a_generator_its_new_value_and_names_them() {
-    let bench = Bench::with(with_password(&json!({ "length": 20 }), "old")).await;
-    let outcomes = fail_between_users(&bench, with_password(&json!({ "length": 30 }), "new")).await;
+async fn a_restore_finishes_a_scheduled_rotation_and_names_its_users() {
+    let hourly = json!({ "rotation": { "everySeconds": 3_600 } });
+    let bench = Bench::with(with_password(&hourly, "old")).await;
+    let retired = bench.get("late", "uses");
+    tokio::time::sleep(61 * crate::MINUTE).await;
+    let outcomes = fail_between_users(&bench, with_password(&hourly, "new")).await;
     assert_eq!(outcomes, "first=NotRestored late=NotRestored password=NotRestored");
     let password = bench.get("late", "uses").as_str().unwrap().to_owned();
-    assert_eq!(password.len(), 30);
+    assert_ne!(retired, password);
     assert_eq!(bench.get("first", "uses"), format!("{password}@old"));
 }
 
