@@ -130,6 +130,19 @@ async fn targets_without_scopes_are_one_place_if_they_are_configured_alike() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_container_moves_to_a_new_target_with_its_contents() {
+    let world = world(stack("app", &["box", "item"])).await;
+    let mut moved = stack("app", &["box", "item"]);
+    let far = json!({ "Label": "far", "Namespace": "MEM", "Config": { "Host": "far" } });
+    moved["Targets"].as_array_mut().unwrap().push(far);
+    for resource in moved["Resources"].as_array_mut().unwrap() {
+        resource["Target"] = json!("far");
+    }
+    let planned = world.control.formae.plan(&world.admin, &world.request(moved)).await.unwrap();
+    assert_eq!(planned.plan.steps.iter().filter(|step| step.deletes_object()).count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_resource_is_not_created_in_a_container_that_the_same_plan_deletes() {
     let world = world(stack("app", &["box"])).await;
     let error = world.apply(stack("app", &["item"])).await.unwrap_err();

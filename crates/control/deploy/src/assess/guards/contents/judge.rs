@@ -37,11 +37,7 @@ pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Cont
         // A container that moves to another target is created there again, and its contents with it.
         let is_moved = same_scope == Sameness::Unknown
             && contained_object.native_id.is_none()
-            && plan.steps.iter().any(|step| {
-                step.row == deletion.step.row
-                    && step.action == Action::Replace
-                    && step.target.name == *contained_object.target
-            });
+            && plan.steps.iter().any(|step| creates_successor(step, deletion.step, contained_object));
         if !is_moved
             && is_lost(plan, contained_object.lifetime, deletion.step)
             && reported.insert((
@@ -55,6 +51,14 @@ pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Cont
         }
     }
     losses
+}
+
+/// Whether a step creates a deleted container again, at the target of a new object. With another label, that must refer to it.
+fn creates_successor(step: &Step, delete: &Step, new: &ObjectState<'_>) -> bool {
+    let is_referred = matches!(new.lifetime, Lifetime::From(own) if own.references.contains(&step.row));
+    matches!(step.action, Action::Create | Action::Replace)
+        && step.target.name == *new.target
+        && (step.row == delete.row || step.type_name == delete.type_name && (step.label == delete.label || is_referred))
 }
 
 /// Whether an object is in its container, and has to be, when `delete` runs.
