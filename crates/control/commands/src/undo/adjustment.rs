@@ -4,12 +4,12 @@
 //! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
 //! it is adjusted to send the values themselves, while the state records it as it was.
 
+use crate::planning::generators::{key_of_resource, references};
 use formwork_core_model::{
-    Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, StackId,
-    Stored, StoredLeaf, Subject, with_value,
+    Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, Stored,
+    StoredLeaf, Subject, with_value,
 };
-use formwork_deploy::authorise::each_ref;
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::key_of;
 use std::collections::BTreeMap;
 
 /// The adjustments of a plan's declarations, by the rows that they were rebuilt from.
@@ -50,7 +50,8 @@ impl Adjustment {
         let Ok(value) = value.map_or(Ok(None), |value| value.try_map(&mut declare)) else { return false };
         // The resource still depends on those that it no longer takes a value from.
         let mut lifecycle = resource.metadata.lifecycle().clone();
-        lifecycle.depends_on.extend(referred_in(&resource.properties.at(path).unwrap_or_default()));
+        let replaced = references(&resource.properties.at(path).unwrap_or_default());
+        lifecycle.depends_on.extend(replaced.into_iter().map(|reference| reference.to));
         resource.metadata = resource.metadata.with_lifecycle(lifecycle);
         resource.properties = with_value(&resource.properties, path, value);
         self.recorded.sent.push((path.clone(), self.earlier.sent.at(path)));
@@ -99,7 +100,7 @@ pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments:
         for resource in &stack.resources {
             let adjustment = source_row(resource).and_then(|row| adjustments.get(&row));
             if let Some(adjustment) = adjustment.filter(|adjustment| !adjustment.recorded.sent.is_empty()) {
-                adjusted.insert(key_in(&stack.id, resource), adjustment);
+                adjusted.insert(key_of_resource(&stack.id, resource), adjustment);
             }
         }
     }
@@ -119,15 +120,4 @@ pub(super) fn source_row(resource: &ResourceDesired) -> Option<RowId> {
         Subject::Row(row) => Some(row),
         Subject::New(..) => None,
     }
-}
-
-/// The resources that a value refers to.
-pub(super) fn referred_in(value: &Expr) -> Vec<RefTarget> {
-    let mut referred = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| referred.push(reference.to.clone())));
-    referred
-}
-
-pub(super) fn key_in(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
-    (stack.clone(), resource.type_name.clone(), resource.label.clone())
 }

@@ -1,17 +1,17 @@
 //! Pins the references of earlier declarations that lead to other values by now: they send the values that they had.
 
-use super::adjustment::{Adjustments, key_in, referred_in, source_row};
+use super::adjustment::{Adjustments, source_row};
 use super::{Extent, Undoer};
 use crate::planning::FormaPlanInput;
+use crate::planning::generators::{key_of_resource, references, referent};
 use crate::records::from_rows::by_id;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
-    mask, same, secret_paths_of,
+    Action, Expr, Json, Label, Path, Plan, Planned, Ref, ResourceDesired, Row, Step, Stored, mask, same,
+    secret_paths_of,
 };
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_engine_core::names;
-use formwork_forma_model::stack_id;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The references that lead to other values by now, by resource and path.
@@ -30,7 +30,7 @@ impl Undoer<'_> {
         adjustments: &mut Adjustments,
     ) -> ChangedReferences {
         let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
+        if resources.into_iter().all(|resource| references(&resource.properties).is_empty()) {
             return ChangedReferences::default();
         }
         let declared = input.desired.clone();
@@ -57,7 +57,7 @@ fn pin(
     let created: BTreeSet<ResourceKey> = creates.map(key_of).collect();
     let mut changed = ChangedReferences::default();
     for stack in &mut input.desired.stacks {
-        let may_pin = |to: &RefTarget| {
+        let may_pin = |to: &Ref| {
             referent(&stack.id, to).is_some_and(|key| match extent {
                 // Its generation tells a provider to write the value that goes with it.
                 _ if is_generator(&key.1) => false,
@@ -71,7 +71,7 @@ fn pin(
             let Some(adjustment) = source_row(resource).and_then(|row| adjustments.get_mut(&row)) else {
                 continue;
             };
-            let Some(step) = steps.get(&key_in(&stack.id, resource)) else { continue };
+            let Some(step) = steps.get(&key_of_resource(&stack.id, resource)) else { continue };
             let object = step.row.existing().and_then(|id| rows.get(id)?.current.as_ref());
             // A step without properties has found them as they were last sent.
             let planned =
@@ -94,7 +94,7 @@ fn pin(
                 let has_followed = object
                     .and_then(|object| object.sent.at(&path))
                     .is_none_or(|sent| has_changed(&earlier, &sent.masked()));
-                let is_dangling = |to: &RefTarget| {
+                let is_dangling = |to: &Ref| {
                     let key = referent(&stack.id, to)
                         .filter(|key| key.0 != stack.id && !trial.is_data_source(&key.1));
                     key.is_some_and(|key| has_lost_name(&input.rows, &key, &earlier, present))
@@ -125,20 +125,14 @@ fn has_changed(earlier: &Stored, present: &Json) -> bool {
     secret_paths_of(earlier).is_empty() && *present != mask() && !same(&earlier.comparable(), present)
 }
 
-/// The paths of a declaration's expressions, each with the resources that it refers to.
-fn references_of(resource: &ResourceDesired) -> Vec<(Path, Vec<RefTarget>)> {
+/// The paths of a declaration's expressions, each with its references.
+fn references_of(resource: &ResourceDesired) -> Vec<(Path, Vec<Ref>)> {
     let mut found = Vec::new();
     resource.properties.for_each_leaf(&mut |path, leaf| {
-        let referred = referred_in(&Expr::Leaf(leaf.clone()));
+        let referred = references(&Expr::Leaf(leaf.clone()));
         if !referred.is_empty() {
             found.push((path.clone(), referred));
         }
     });
     found
-}
-
-fn referent(within: &StackId, to: &RefTarget) -> Option<ResourceKey> {
-    let RefTarget::Resource { stack, type_name: Some(type_name), label } = to else { return None };
-    let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
-    Some((stack, type_name.clone(), label.clone()))
 }

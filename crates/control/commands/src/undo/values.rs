@@ -2,10 +2,11 @@
 //! changed since a failed apply stays.
 
 use super::added::{added, is_blank, sendable};
-use super::adjustment::{Adjustment, Adjustments, referred_in, source_row};
+use super::adjustment::{Adjustment, Adjustments, source_row};
 use super::change::{Change, Changes};
 use super::drift::drifted_values;
 use crate::planning::FormaPlanInput;
+use crate::planning::generators::references;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Catalog as _, Lifecycle, Object, Observation, Patch, Path, ResourceDesired, Step, Stored,
@@ -224,7 +225,7 @@ impl<'a> EarlierValues<'a> {
         let mut kept = Vec::new();
         for (path, value) in drifted_values(&*self.rules, written.unwrap_or(&found), now) {
             // A value from a reference may have changed with its source, as in a rename.
-            let is_reference = !referred_in(&resource.properties.at(&path).unwrap_or_default()).is_empty();
+            let is_reference = !references(&resource.properties.at(&path).unwrap_or_default()).is_empty();
             let may_be_own =
                 change.applied.has_failed && (adjustment.overlaps(&path) || self.is_attempted(&path));
             if !is_reference && !may_be_own && adjustment.set_as_drift(resource, &path, value.as_ref()) {

@@ -202,19 +202,19 @@ fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, 
     (full, place)
 }
 
-fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
+pub(crate) fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
     (stack.clone(), resource.type_name.clone(), resource.label.clone())
 }
 
 /// The resource that a reference in a stack names.
-fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey> {
+pub(crate) fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey> {
     let RefTarget::Resource { stack, type_name: Some(type_name), label } = &reference.to else { return None };
     let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
     Some((stack, type_name.clone(), label.clone()))
 }
 
 /// The references in a value.
-fn references(value: &Expr) -> Vec<Ref> {
+pub(crate) fn references(value: &Expr) -> Vec<Ref> {
     let mut found = Vec::new();
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
     found

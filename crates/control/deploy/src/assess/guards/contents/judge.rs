@@ -58,7 +58,8 @@ fn creates_successor(step: &Step, delete: &Step, new: &ObjectState<'_>) -> bool 
     let is_referred = matches!(new.lifetime, Lifetime::From(own) if own.references.contains(&step.row));
     matches!(step.action, Action::Create | Action::Replace)
         && step.target.name == *new.target
-        && (step.row == delete.row || step.type_name == delete.type_name && (step.label == delete.label || is_referred))
+        && (step.row == delete.row
+            || step.type_name == delete.type_name && (step.label == delete.label || is_referred))
 }
 
 /// Whether an object is in its container, and has to be, when `delete` runs.
