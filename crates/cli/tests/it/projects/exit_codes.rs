@@ -63,6 +63,7 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     says(&home, "destroy renamed.pkl --yes", 1, "destroy: incomplete");
     home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["b.pkl"]}"#);
     says(&home, "destroy --all --yes", 1, "destroy: incomplete");
+    home.write("site/b.pkl", forma(&out, "b", "1"));
     run(&home, "apply b.pkl --yes").ok();
     says(&home, "destroy --all --yes", 1, "incomplete after");
     for (line, state) in [("history --json", "Failed"), ("history --stack b --json", "Success")] {
