@@ -137,7 +137,7 @@ fn a_plan_file_does_not_cover_the_stacks_that_waited() {
     let (_, ending) = applied.stderr.rsplit_once("\n\nResult\n").expect("the result");
     golden!("end_of_an_apply_with_waiting_stacks", ending);
     assert!(content(&home, "app").is_some() && content(&home, "audit").is_none());
-    says(&home, "apply --plan first.plan --yes", 3, "run `formwork plan --all`");
+    says(&home, "apply --plan first.plan --yes", 3, "repeat the command that made this one");
 }
 
 #[test]
