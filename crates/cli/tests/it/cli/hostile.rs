@@ -108,5 +108,6 @@ fn an_error_in_every_one_of_many_resources_is_cut_short() {
     home.write("a.yaml", format!("resources:\n{}", resources.concat()));
     let ran = bounded(&home, "validate-formation --template-file a.yaml").exits(1);
     let errors = ran.json()["errors"].as_array().map(Vec::len).expect("errors");
-    assert!((1..=20_000).contains(&errors), "{errors}");
+    assert_eq!(errors, 100);
+    assert!(ran.stderr.contains("and 19900 more"), "{}", ran.stderr);
 }
