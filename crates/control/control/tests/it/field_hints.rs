@@ -341,6 +341,16 @@ async fn a_dropped_value_is_reported_until_it_is_ignored_and_its_object_stays() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_dropped_value_is_no_longer_reported_once_it_is_removed() {
+    let world = world().await;
+    let bare = json!({ "name": "box", "zone": "a" });
+    create_answering(&world, forma(json!({ "tags": ["a"] })), &bare, &[&bare, &bare]).await.unwrap();
+    *world.cloud().objects.values_mut().next().unwrap() = bare;
+    world.apply(forma(json!({}))).await.unwrap();
+    assert_eq!(dropped_warnings(&world, forma(json!({}))).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_nested_value_that_the_plugin_lists_as_dropped_is_reported_until_it_is_ignored() {
     let world = world().await;
     let mut declared = forma(json!({ "tags": ["a", "b"] }));

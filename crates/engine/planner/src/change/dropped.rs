@@ -33,7 +33,8 @@ fn has_secret(value: &Stored) -> bool {
 pub fn dropped_message(step: &Step, object: &Object) -> Option<String> {
     let ignored = || IgnoredChanges::from_metadata(&step.metadata).map(|own| own.paths_in(&object.sent));
     let is_wanted = |path: &Path| {
-        step.after.as_ref().is_none_or(|after| after.at(path).is_some())
+        // A step without a change has no properties. The row has them, also after one was removed without a write.
+        step.after.as_ref().map_or_else(|| object.sent.at(path).is_some(), |after| after.at(path).is_some())
             && !ignored().is_some_and(|paths| paths.iter().any(|outer| outer.contains(path)))
     };
     let paths = object.dropped.iter().map(|name| path_of(name)).filter(is_wanted);

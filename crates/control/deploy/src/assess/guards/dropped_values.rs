@@ -17,11 +17,16 @@ pub(super) async fn check(
     for row in &context.prepared.rows {
         let Some(object) = row.current.as_ref().filter(|object| !object.dropped.is_empty()) else { continue };
         let own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
-        assessment.warn(own.filter(|step| step.action == Action::NoOp).filter_map(|step| {
-            let warning =
-                Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), dropped_message(step, object)?);
-            Some(warning.refined(ErrorCode::ValueDropped).at_step(step))
-        }));
+        assessment.warn(own.filter(|step| matches!(step.action, Action::NoOp | Action::Record)).filter_map(
+            |step| {
+                let warning = Diagnostic::warning(
+                    ErrorCode::InvalidValue,
+                    Path::root(),
+                    dropped_message(step, object)?,
+                );
+                Some(warning.refined(ErrorCode::ValueDropped).at_step(step))
+            },
+        ));
     }
     Ok(())
 }
