@@ -131,9 +131,10 @@ async fn targets_without_scopes_are_one_place_if_they_are_configured_alike() {
 
 #[tokio::test(start_paused = true)]
 async fn a_container_moves_to_a_new_target_with_its_contents() {
-    let world = world(stack("app", &["box", "item"])).await;
     let mut moved = stack("app", &["box", "item"]);
-    let far = json!({ "Label": "far", "Namespace": "MEM", "Config": { "Host": "far" } });
+    moved["Targets"][0]["Place"] = json!("near");
+    let world = world(moved.clone()).await;
+    let far = json!({ "Label": "far", "Namespace": "MEM", "Place": "far", "Config": { "Host": "far" } });
     moved["Targets"].as_array_mut().unwrap().push(far);
     for resource in moved["Resources"].as_array_mut().unwrap() {
         resource["Target"] = json!("far");
