@@ -33,8 +33,8 @@ fn assert_passes_with(servers: Servers<'_>, seeds: &[u64], only_undos: Option<Un
 
 #[test]
 fn everyday_edits_of_files_lose_nothing() {
-    // This seed found a killed create whose name a known object also had.
-    assert_passes(Servers::Local, &[51]);
+    // Seeds 51 and 75 found a killed create whose name a known object also had.
+    assert_passes(Servers::Local, &[1, 51, 75]);
 }
 
 #[test]
