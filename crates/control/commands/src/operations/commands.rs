@@ -96,15 +96,16 @@ impl CommandView {
 
     /// Gives it the state, the outcomes and the changes of its part in one stack.
     pub fn narrow_to(&mut self, stack: &str) {
-        let Some(&state) = self.stacks.get(stack).filter(|_| self.stacks.len() > 1) else { return };
+        let Some(&state) = self.stacks.get(stack) else { return };
         self.state = state;
         if state == CommandState::Success {
             self.record.failure = None;
         }
-        if let Some(updates) = &mut self.updates {
+        if self.stacks.len() > 1 {
+            let updates = self.updates.get_or_insert_default();
             updates.retain(|update| update.stack == stack);
+            self.changes = ChangeCounts::from_updates(updates);
         }
-        self.changes = ChangeCounts::from_updates(self.updates.as_deref().unwrap_or_default());
     }
 
     /// Leaves only the outcomes of the stacks that the caller sees, without the texts that may be about others.
@@ -270,11 +271,11 @@ impl Operations {
             let shown = shown_stacks(principal, &record).unwrap_or_default();
             let (in_detail, part) = match extent {
                 Extent::Details => (true, None),
-                Extent::Summary(stack) => (false, stack.filter(|_| shown.len() > 1)),
+                Extent::Summary(stack) => (false, stack),
             };
             let is_as_planned = state == CommandState::Success
                 && is_whole
-                && part.is_none()
+                && (part.is_none() || shown.len() < 2)
                 && record.failure.is_none()
                 && !about.has_conditions
                 && restored_apply(&record.id).is_none();

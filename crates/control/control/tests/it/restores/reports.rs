@@ -422,16 +422,18 @@ async fn a_failed_stack_recovers_with_an_apply_that_finds_it_as_declared() {
 
 #[tokio::test(start_paused = true)]
 async fn webhooks_count_the_changes_that_were_made_and_call_an_incomplete_restore_failed() {
-    for (name, expected) in
-        [("b", "Succeeded: restore of app (2 delete)"), ("box", "Failed: restore of app (1 delete)")]
+    for (is_protected, expected) in
+        [(false, "Succeeded: restore of app (2 delete)"), (true, "Failed: restore of app (1 delete)")]
     {
         let bench = Bench::with(things("old=1")).await;
         let World { control, admin, .. } = &bench.world;
         let webhook =
             json!({ "name": "w", "url": "https://hooks.invalid", "events": ["stacks.operation.*"] });
         control.resources.create(admin, &"webhook".into(), webhook).await.unwrap();
+        let mut after = things("old=1 a=1 b=1");
+        after["Resources"][2]["Protect"] = is_protected.into();
 
-        bench.fail(things(&format!("old=1 a=1 {name}=1"))).await;
+        bench.fail(after).await;
 
         let deliveries = bench.store.reader().objects(&ListQuery::of_type("webhook_delivery")).await.unwrap();
         let summaries =
