@@ -175,8 +175,9 @@ impl Site for Kubernetes<'_> {
                 let name = self.share.name(*name);
                 let cpu = if *respelled { "0.5" } else { "500m" };
                 let labels = format!(r#"{{ ["app"] = "{name}" }}"#);
-                // The deadline counts only in a rollout, which more replicas alone do not start.
-                let image = if resource.is_rejected { "never-ready" } else { "web" };
+                // The deadline counts only in a rollout, which neither more replicas nor an image of an earlier one start.
+                let image =
+                    if resource.is_rejected { format!("never-ready-{value}") } else { "web".to_owned() };
                 let container = format!(
                     r#"name = "web"; image = "{image}"; resources {{ requests {{ ["cpu"] = "{cpu}" }} }}"#
                 );
