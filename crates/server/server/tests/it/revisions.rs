@@ -89,6 +89,27 @@ async fn a_revision_is_planned_and_applied_again() {
 }
 
 #[tokio::test]
+async fn a_return_deletes_a_memory_that_has_gained_entries_only_if_it_is_forced() {
+    let world = World::new().await;
+    let formation = create(&world, named("one")).await;
+    update(&world, &formation, json!({ "template": memories(1) })).await;
+    let memory = world.get("/memories").await.body["data"][0]["id"].clone();
+    let entry = world.post("/memory-entries", json!({ "memory_id": memory, "content": "learnt" })).await;
+    assert_eq!(entry.status, 201, "{}", entry.text);
+
+    let back = json!({ "revision": 1 });
+    let refused = world.send("PUT", &format!("/formations/{formation}"), Some(&back)).await;
+    assert_eq!(refused.message(), "Cannot return to revision 1. Nothing was changed.");
+    assert!(refused.text.contains("--force=M0"), "{}", refused.text);
+    assert_eq!(world.get("/memories").await.body["data"][0]["id"], memory);
+
+    let forced = update(&world, &format!("{formation}?force=M0"), back).await;
+    assert_eq!(forced["status"], "active", "{forced}");
+    let left = world.get("/memories").await.body;
+    assert_eq!((&left["total"], &left["data"][0]["name"]), (&json!(1), &json!("one")));
+}
+
+#[tokio::test]
 async fn a_literal_credential_is_masked_and_still_deployed() {
     let world = World::new().await;
     let secret = |value: &str| json!({ "resources": { "Key": { "type": "secret", "properties": { "name": "k", "value": value } } } });
