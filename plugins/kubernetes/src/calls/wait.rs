@@ -9,7 +9,7 @@ use crate::object::{
     Identity, Readiness, Secrets, deletion_status, dropped_fields, is_awaited, is_stuck, is_terminating,
     items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
 };
-use formwork_core_model::{Json, NativeId, Object, OperationErrorCode, Path, Secret};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
 use kube::core::params::ListParams;
 use parking_lot::Mutex;
@@ -103,12 +103,8 @@ impl Waits {
         declared: &Json,
         live: &Json,
     ) -> ProgressResult {
-        let mut answer = properties(identity.of, live, Some(declared), Secrets::Omit);
+        let answer = properties(identity.of, live, Some(declared), Secrets::Omit);
         let lost = dropped_note(identity, declared, &answer);
-        let settings = dropped_settings(identity, declared, &answer);
-        if !settings.is_empty() {
-            answer[Object::DROPPED] = settings.into();
-        }
         let note = match readiness(live) {
             Readiness::Waiting(note) | Readiness::Stalled(note) | Readiness::Failed(note)
                 if is_awaited(live) =>
@@ -180,10 +176,7 @@ impl Waits {
         let waiting = match if is_awaited(&live) { readiness(&live) } else { Readiness::Ready } {
             Readiness::Ready => {
                 let first = self.0.lock().remove(request_id);
-                let mut answer = properties(of, &live, first.as_ref().map(Secret::expose), Secrets::Omit);
-                if let Some(dropped) = first.as_ref().and_then(|first| first.expose().get(Object::DROPPED)) {
-                    answer[Object::DROPPED] = dropped.clone();
-                }
+                let answer = properties(of, &live, first.as_ref().map(Secret::expose), Secrets::Omit);
                 return Ok(ProgressResult::success(wait.operation, wait.id, answer));
             }
             Readiness::Failed(reason) if runs_once(&live) => {
@@ -224,7 +217,7 @@ fn runs_once(live: &Json) -> bool {
     matches!(text(&live["kind"]), "Job" | "Pod")
 }
 
-/// Names the declared fields that the answer lacks.
+/// Names the declared fields that the answer lacks. They fail nothing: manifests often set fields for newer clusters.
 pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) -> Option<String> {
     // A Secret's values are never answered.
     if identity.kind == "Secret" {
@@ -240,25 +233,6 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
         dropped_fields(&declared, answer).iter().map(|path| format!("`{path}`")).collect();
     let reason = "a feature gate may be off, or admission removes it";
     (!fields.is_empty()).then(|| format!("the server drops {}: {reason}", fields.join(", ")))
-}
-
-/// The pointers to the dropped fields that fail the command. Feature gates concern `spec`; elsewhere the server only tidies
-/// up. A chart often sets fields for newer clusters, which Helm accepts.
-fn dropped_settings(identity: &Identity, declared: &Json, answer: &Json) -> Vec<String> {
-    if declared["metadata"]["labels"]["app.kubernetes.io/managed-by"] == "Helm" {
-        return Vec::new();
-    }
-    // The server clears these where they have no meaning.
-    let is_cleared = |pointer: &str| {
-        identity.kind == "Service"
-            && ["/spec/sessionAffinityConfig", "/spec/internalTrafficPolicy"].contains(&pointer)
-    };
-    let fields = dropped_fields(declared, answer);
-    fields
-        .iter()
-        .map(Path::pointer)
-        .filter(|pointer| pointer.starts_with("/spec/") && !is_cleared(pointer))
-        .collect()
 }
 
 /// Describes the problem of one of a workload's pods. The workload's own status only counts them.

@@ -100,26 +100,6 @@ async fn a_field_behind_a_closed_feature_gate_is_reported() {
 }
 
 #[tokio::test]
-async fn a_dropped_field_is_listed_unless_it_is_meaningless_or_of_a_chart() {
-    let Some(fixture) = Fixture::new(34).await else { return };
-    let gated = |name: &str, manager: &str| {
-        let mut declared = fixture.deployment(name, json!({"lifecycle": {"stopSignal": "SIGINT"}}));
-        declared["spec"]["template"]["spec"]["os"] = json!({"name": "linux"});
-        declared["spec"]["replicas"] = json!(0);
-        declared["metadata"]["labels"] = json!({"app.kubernetes.io/managed-by": manager});
-        declared
-    };
-    let spec = json!({"type": "ExternalName", "externalName": "a.test", "internalTrafficPolicy": "Cluster"});
-    for (declared, dropped) in [
-        (gated("own", "us"), json!(["/spec/template/spec/containers/0/lifecycle"])),
-        (gated("chart", "Helm"), json!(null)),
-        (fixture.object("v1", "Service", "alias", json!({ "spec": spec })), json!(null)),
-    ] {
-        assert_eq!(fixture.create(&declared).await.answer["$dropped"], dropped, "{declared}");
-    }
-}
-
-#[tokio::test]
 async fn an_update_does_not_overwrite_the_value_of_a_secret_that_was_only_adopted() {
     use formwork_plugin::{OperationErrorCode, ResourcePlugin as _, UpdateRequest};
     let Some(fixture) = Fixture::new(34).await else { return };

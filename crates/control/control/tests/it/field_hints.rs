@@ -351,19 +351,6 @@ async fn a_dropped_value_is_no_longer_reported_once_it_is_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nested_value_that_the_plugin_lists_as_dropped_is_reported_until_it_is_ignored() {
-    let world = world().await;
-    let mut declared = forma(json!({ "tags": ["a", "b"] }));
-    let answer = json!({ "name": "box", "zone": "a", "tags": ["a", "b"], "$dropped": ["/tags/1"] });
-    let failure = create_answering(&world, declared.clone(), &answer, &[]).await.unwrap();
-    assert!(failure.contains("`box` lacks the declared `tags[1]`"), "{failure}");
-    assert_eq!(dropped_warnings(&world, declared.clone()).await, 1);
-
-    declared["Resources"][0]["IgnoreChanges"] = json!(["tags"]);
-    assert_eq!(dropped_warnings(&world, declared).await, 0);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_value_that_the_first_or_the_second_read_shows_is_not_dropped() {
     let bare = json!({ "name": "box", "zone": "a" });
     for lagging in [&[][..], &[&bare]] {

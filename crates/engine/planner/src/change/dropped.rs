@@ -1,13 +1,12 @@
 //! Declared values that a plugin accepts, and that its object then lacks.
 //!
-//! Only a whole property that is missing counts. A value that comes back in another form may only be respelt. The K8S plugin,
-//! which knows its spellings, lists nested fields itself.
+//! Only a whole property that is missing counts. A value that comes back in another form may only be respelt.
 
 use super::IgnoredChanges;
 use super::additive::property_of;
 use super::omitted::has_value;
 use super::rule::is_private;
-use formwork_core_model::{Json, Object, Path, Schema, Segment, Step, Stored};
+use formwork_core_model::{Json, Object, Path, Schema, Step, Stored};
 use std::sync::Arc;
 
 /// The properties that were sent and that a response lacks, apart from those that are empty or that reads may leave out.
@@ -35,20 +34,13 @@ pub fn dropped_message(step: &Step, object: &Object) -> Option<String> {
     let is_wanted = |path: &Path| {
         // A step without a change has no properties. The row has them, also after one was removed without a write.
         step.after.as_ref().map_or_else(|| object.sent.at(path).is_some(), |after| after.at(path).is_some())
-            && !ignored().is_some_and(|paths| paths.iter().any(|outer| outer.contains(path)))
+            && !ignored().is_some_and(|paths| paths.contains(path))
     };
-    let paths = object.dropped.iter().map(|name| path_of(name)).filter(is_wanted);
+    let paths = object.dropped.iter().map(|name| Path::of([name])).filter(is_wanted);
     let names: Vec<String> = paths.map(|path| path.to_string()).collect();
     let names = Some(names.join("`, `")).filter(|names| !names.is_empty())?;
     Some(format!(
         "The plugin reported success, but `{}` lacks the declared `{names}`. Remove that, or add it to `ignoreChanges`.",
         step.label
     ))
-}
-
-/// The path of a dropped value, which is given as a property's name or as a JSON pointer.
-fn path_of(name: &str) -> Path {
-    let Some(pointer) = name.strip_prefix('/') else { return Path::of([name]) };
-    let key = |text: &str| Segment::Key(text.replace("~1", "/").replace("~0", "~").into());
-    pointer.split('/').map(|text| text.parse().map_or_else(|_| key(text), Segment::Index)).collect()
 }
