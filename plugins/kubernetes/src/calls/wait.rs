@@ -6,7 +6,7 @@ use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::namespace_use::{NAMESPACE_TYPE, NamespaceUse};
 use crate::object::{
-    Identity, Readiness, Secrets, deletion_status, dropped_fields, is_awaited, is_stuck, is_terminating,
+    Identity, Readiness, Secrets, declarable, deletion_status, dropped_fields, is_awaited, is_stuck, is_terminating,
     items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
 };
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
@@ -223,7 +223,7 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
     if identity.kind == "Secret" {
         return None;
     }
-    let mut declared = declared.clone();
+    let mut declared = Json::Object(declarable(declared));
     // These properties are Formwork's own, and are never sent.
     declared.as_object_mut()?.retain(|name, _| name != kinds::WAIT_FOR_READY && name != "formaeId");
     if identity.namespace.is_empty() {

@@ -189,7 +189,7 @@ fn last_applied(live: &Json) -> Option<Json> {
 }
 
 /// An object without its status, the server's metadata, and the annotations of tools.
-fn declarable(object: &Json) -> Map<String, Json> {
+pub(crate) fn declarable(object: &Json) -> Map<String, Json> {
     let part = |value: &Json, keep: &dyn Fn(&str) -> bool| -> Map<String, Json> {
         let members = value.as_object().into_iter().flatten();
         members.filter(|(name, _)| keep(name)).map(|(name, value)| (name.clone(), value.clone())).collect()

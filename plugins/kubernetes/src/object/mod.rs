@@ -22,7 +22,7 @@ mod service_account;
 mod system;
 pub(crate) mod unknown_fields;
 
-pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
+pub(crate) use answer::{Secrets, adopted_from_helm, declarable, observed, properties, shows_helms_fields};
 pub(crate) use declared::{
     DeclaredObject, MAX_EQUAL_PORTS, TOKEN_ANNOTATION, is_awaited, manifest_of, protocol_of, timeout,
 };

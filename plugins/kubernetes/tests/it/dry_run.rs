@@ -92,6 +92,8 @@ async fn a_field_behind_a_closed_feature_gate_is_reported() {
     let Some(fixture) = Fixture::new(34).await else { return };
     let mut declared = fixture.deployment("a", json!({"lifecycle": {"stopSignal": "SIGINT"}}));
     declared["spec"]["template"]["spec"]["os"] = json!({"name": "linux"});
+    // No answer has this annotation, although the server keeps it.
+    declared["metadata"]["annotations"] = json!({"formwork/wait": "false"});
     let expected = "the server drops `spec.template.spec.containers[0].lifecycle";
     let opinion = fixture.dry_run(None, &declared).await;
     assert!(opinion.warnings.concat().starts_with(expected), "{opinion:?}");
