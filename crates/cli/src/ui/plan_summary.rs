@@ -371,8 +371,8 @@ fn deleted_along<'a>(change: &'a Change, label: &str) -> Vec<ObjectAtRisk<'a>> {
     let object = |type_name, name| ObjectAtRisk { type_name, name, note: format!("goes with {label}") };
     let mut objects = Vec::new();
     for described in &change.details.also_deletes {
-        let parts = described.split_once(" `").or_else(|| described.split_once(' '));
-        let (kind, name) = parts.unwrap_or(("object", described));
+        // A plugin gives the kind, and then the name in backticks. Any other text stays whole.
+        let (kind, name) = described.split_once(" `").unwrap_or(("object", described));
         objects.push(object(kind, name.replace('`', "")));
     }
     objects.extend(change.details.also_deletes_more.map(|count| object("other objects", count.to_string())));
@@ -559,6 +559,14 @@ mod tests {
         changes.push(namespace);
         let text = closing(&changes);
         assert!(text.contains("  delete  PersistentVolumeClaim  shop/data-0, shop/data-1\n"), "{text}");
+    }
+
+    #[test]
+    fn a_text_without_a_quoted_name_is_not_split() {
+        let mut table = change("delete", "Table", "t");
+        table["also_deletes"] = json!(["rows of table `app.t`", "its indexes"]);
+        let text = closing(&[table]);
+        assert!(text.contains("rows of table  app.t") && text.contains("object  its indexes"), "{text}");
     }
 
     #[test]

@@ -76,7 +76,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
             }
         }
         if call.keeps_data && whole.kind == "Table" && catalog::has_rows(call, whole).await? {
-            contents.add_unmanaged("its rows".to_owned());
+            contents.add_unmanaged(format!("rows of {}", whole.object));
         }
         // A schema is dropped only if it is empty.
         contents.blocks = whole.kind == "Schema";
