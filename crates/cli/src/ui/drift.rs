@@ -91,7 +91,7 @@ fn behind(stack: &DriftReport, apply: Option<&str>, style: Styles) -> String {
             (Some(apply), _) => super::hint::run(apply),
             (None, Some(file)) => {
                 let command =
-                    format!("run `formwork apply {}` in its project", super::text::shell_word(file));
+                    format!("run `formwork apply {}` in its project, with its variables", super::text::shell_word(file));
                 super::hint::with_profile(&command)
             }
             (None, None) => "apply its forma".to_owned(),
@@ -327,7 +327,7 @@ mod tests {
           ! behind `database-dev`, which has changed `host`, `port`
           ! behind a hidden stack
           ! may be behind `queue`: `url` cannot be compared. First apply `queue` to the end
-              to catch up, run `formwork apply apps/billing.pkl` in its project
+              to catch up, run `formwork apply apps/billing.pkl` in its project, with its variables
         ");
     }
 

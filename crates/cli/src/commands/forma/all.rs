@@ -194,7 +194,7 @@ pub(super) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
         &given.var_files,
         &given.property,
         arguments.project_id.as_ref(),
-    );
+    ) + &super::repeated_flags(session, arguments);
     report.conclude(exit, &arguments.output, &format!("to continue, {}", hint::run(&again)))
 }
 

@@ -344,20 +344,24 @@ fn apply_workflow<'a>(
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again: retry_command(&arguments.forma.var_files, &arguments.forma.property, || {
-            let mut again = format!("{} apply{subject}", hint::program());
-            let flags = [
-                (arguments.mode() == formwork_api::FormaMode::Patch, " --mode patch"),
-                (arguments.forces_all(), " --force"),
-                (arguments.take_over, " --take-over"),
-                (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),
-                (arguments.restores(), " --on-failure restore"),
-                (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
-            ];
-            let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
-            again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
-            again + &session.parallelism_flag() + &project_flag(arguments.project_id.as_ref())
+            let flags = repeated_flags(session, arguments);
+            format!("{} apply{subject}{flags}{}", hint::program(), project_flag(arguments.project_id.as_ref()))
         }),
     }
+}
+
+/// The flags of an apply that a suggested command repeats, each after a space.
+fn repeated_flags(session: &Session, arguments: &FormaApply) -> String {
+    let flags = [
+        (arguments.mode() == formwork_api::FormaMode::Patch, " --mode patch"),
+        (arguments.forces_all(), " --force"),
+        (arguments.take_over, " --take-over"),
+        (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),
+        (arguments.restores(), " --on-failure restore"),
+        (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
+    ];
+    let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
+    hint::as_given(&(flags + &selection::retry_flags(arguments))) + &session.parallelism_flag()
 }
 
 /// Applies a saved plan. The plan is shown first, since the file is not readable by people.

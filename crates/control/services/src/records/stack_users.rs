@@ -91,7 +91,8 @@ pub fn findings(users: &[StackUser], project: Option<&str>, is_of_formation: boo
     found
 }
 
-/// The advice to apply some stacks, with a command for each that has its forma in `project`.
+/// The advice to apply some stacks, with a command for each that has its forma in `project`. The state does not
+/// have their variables.
 fn apply_them(users: &BTreeSet<&UsingStack>, project: Option<&str>) -> String {
     let own = users.iter().filter(|user| user.source_project.as_deref() == project);
     let files: BTreeSet<&str> = own.filter_map(|user| user.source_file.as_deref()).collect();
@@ -100,7 +101,7 @@ fn apply_them(users: &BTreeSet<&UsingStack>, project: Option<&str>) -> String {
     if commands.is_empty() {
         return "apply each of those stacks".to_owned();
     }
-    format!("apply each of those stacks ({})", listed(&commands))
+    format!("apply each of those stacks with its own variables ({})", listed(&commands))
 }
 
 fn listed(names: &[String]) -> String {
@@ -143,8 +144,8 @@ mod tests {
                 "This plan removes `zone` of `db`, used by a hidden stack",
                 "remove those uses first, and apply each of those stacks",
                 "This plan changes `host`, `port` of `db`, used by `billing`, `reports`, a hidden stack",
-                "afterwards, apply each of those stacks (`formwork apply 'my apps/billing.pkl'`); or plan all stacks \
-                 together with `--all`",
+                "afterwards, apply each of those stacks with its own variables (`formwork apply 'my apps/billing.pkl'`); \
+                 or plan all stacks together with `--all`",
             ]
         );
     }
