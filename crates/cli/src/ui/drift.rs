@@ -90,8 +90,10 @@ fn behind(stack: &DriftReport, apply: Option<&str>, style: Styles) -> String {
         let command = match (apply, &stack.source_file) {
             (Some(apply), _) => super::hint::run(apply),
             (None, Some(file)) => {
-                let command =
-                    format!("run `formwork apply {}` in its project, with its variables", super::text::shell_word(file));
+                let command = format!(
+                    "run `formwork apply {}` in its project, with its variables",
+                    super::text::shell_word(file)
+                );
                 super::hint::with_profile(&command)
             }
             (None, None) => "apply its forma".to_owned(),

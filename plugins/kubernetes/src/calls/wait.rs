@@ -6,8 +6,8 @@ use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::namespace_use::{NAMESPACE_TYPE, NamespaceUse};
 use crate::object::{
-    Identity, Readiness, Secrets, declarable, deletion_status, dropped_fields, is_awaited, is_stuck, is_terminating,
-    items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
+    Identity, Readiness, Secrets, declarable, deletion_status, dropped_fields, is_awaited, is_stuck,
+    is_terminating, items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
 };
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};

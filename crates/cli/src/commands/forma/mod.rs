@@ -345,7 +345,11 @@ fn apply_workflow<'a>(
         confirm: None,
         again: retry_command(&arguments.forma.var_files, &arguments.forma.property, || {
             let flags = repeated_flags(session, arguments);
-            format!("{} apply{subject}{flags}{}", hint::program(), project_flag(arguments.project_id.as_ref()))
+            format!(
+                "{} apply{subject}{flags}{}",
+                hint::program(),
+                project_flag(arguments.project_id.as_ref())
+            )
         }),
     }
 }

@@ -10,6 +10,7 @@ use crate::commands::known_project::stacks_of;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
+use crate::ui::{hint, notice};
 use formwork_api::view::{Change, FormaResult, decode};
 use formwork_api::{FormaCommand, FormaCommandKind, FormaMode, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::error::AllError;
@@ -22,8 +23,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Those resources, as `STACK/LABEL`, and `STACK/*` for each stack where a move cannot be ruled out. The other formae are
-/// evaluated and planned only if this one has dropped any. Whatever cannot be read is an error, since the destroy deletes each dropped
-/// resource that is not returned.
+/// evaluated and planned only if this one has dropped any. The destroy deletes each dropped resource that is not returned.
 pub(super) async fn find(
     session: &Session,
     arguments: &FormaDestroy,
@@ -62,31 +62,18 @@ pub(super) async fn find(
     if dropped.is_empty() {
         return Ok(kept);
     }
-    let lookups = lookups::of_applied(session, arguments.project_id.as_ref(), arguments.take_over);
-    let input = AllInput { from: None, ..super::all::input(given) };
-    let loaded = all::load_all_as_applied(&context, input, &lookups).await?;
-    let mut whole = loaded.evaluated.forma;
-    // A forma that cannot be evaluated yet may declare any of them.
-    whole.parts.retain(|part| !part.is_unevaluated);
-    if let Some(member) =
-        loaded.members.iter().find(|member| whole.parts.iter().all(|part| part.source != member.source))
-    {
-        return Err(CommandError::Unavailable(format!(
-            "cannot tell whether `{}` declares `{}` now, so nothing was destroyed. Apply first, or pass `--stack` or `--only`",
-            member.source, dropped[0].label
-        )));
-    }
-    if whole.resources.iter().all(|resource| is_own(&resource.stack)) {
-        return Ok(kept);
-    }
     // The planner knows every way to move a resource. If it gives no answer, any of them may have moved.
-    let planned = plan_apply(session, &whole, arguments.project_id.as_deref()).await.ok();
-    let others: Vec<&Change> = planned
-        .iter()
-        .flat_map(|planned| &planned.plan.changes)
-        .filter(|change| !change.stack.as_deref().is_some_and(is_own))
-        .collect();
-    let is_doubtful = planned.is_none() || others.iter().any(|change| may_take_object(change));
+    let planned = Box::pin(plan_others(session, arguments, &stacks)).await;
+    if planned.is_none() {
+        notice::warn(&format!(
+            "`{}` may have moved to another listed forma, and not all of those can be planned. To see why, run `{} plan --all{}`",
+            dropped[0].label,
+            hint::program(),
+            super::project_flag(arguments.project_id.as_ref())
+        ));
+    }
+    let is_doubtful = planned.as_ref().is_none_or(|others| others.iter().any(may_take_object));
+    let others = planned.unwrap_or_default();
     for entry in dropped {
         if others.iter().any(|change| moves(change, entry)) {
             kept.push(format!("{}/{}", entry.stack, entry.label));
@@ -115,6 +102,30 @@ pub(super) async fn inherited_stacks(
             .then_some(earlier.stack)
     });
     Ok(inherited.collect())
+}
+
+/// The changes that an apply of the listed formae would make outside the `own` stacks. `None` if one of them cannot be evaluated or
+/// planned, as when it needs variables of its own.
+async fn plan_others(
+    session: &Session,
+    arguments: &FormaDestroy,
+    own: &[StackOutputs],
+) -> Option<Vec<Change>> {
+    let is_own = |stack: &str| own.iter().any(|applied| applied.stack == stack);
+    let lookups = lookups::of_applied(session, arguments.project_id.as_ref(), arguments.take_over);
+    let input = AllInput { from: None, ..super::all::input(&arguments.forma) };
+    let loaded = all::load_all_as_applied(&context(), input, &lookups).await.ok()?;
+    let mut whole = loaded.evaluated.forma;
+    whole.parts.retain(|part| !part.is_unevaluated);
+    if loaded.members.iter().any(|member| whole.parts.iter().all(|part| part.source != member.source)) {
+        return None;
+    }
+    if whole.resources.iter().all(|resource| is_own(&resource.stack)) {
+        return Some(Vec::new());
+    }
+    let mut changes = plan_apply(session, &whole, arguments.project_id.as_deref()).await.ok()?.plan.changes;
+    changes.retain(|change| !change.stack.as_deref().is_some_and(is_own));
+    Some(changes)
 }
 
 /// Plans the apply of the listed formae against the state alone.

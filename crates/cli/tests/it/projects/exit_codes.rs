@@ -32,7 +32,8 @@ fn drift_sync_and_destroy_succeed_only_if_they_have_done_all_that_was_asked() {
     // A resource that has moved to another listed forma is not deleted, nor while the list cannot be read.
     home.write("site/a.pkl", forma(&out, "a", "1"));
     home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl", "gone.pkl"]}"#);
-    says(&home, "destroy a.pkl --yes", 1, "gone.pkl");
+    says(&home, "destroy a.pkl --yes", 1, "`extra` may have moved");
+    assert!(out.join("extra").exists() && !out.join("a").exists());
     home.write("site/formwork.json", r#"{"id": "site-1", "formae": ["a.pkl", "b.pkl"]}"#);
     let aliased = with_extra("b").replace(r#"label = "extra""#, r#"label = "moved"; alias = "a/extra""#);
     home.write("site/b.pkl", aliased);
