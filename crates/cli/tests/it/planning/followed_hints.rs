@@ -115,7 +115,7 @@ fn the_hint_about_a_loss_of_data_works() {
 fn both_hints_about_a_protected_resource_work() {
     let Some(project) = shop("formwork { protect = true }") else { return };
     let refused = project.apply("shop", &[ROLE], &[]).exits(1);
-    project.follow(&format!("{} orders", hint(&refused, "formwork state rm")));
+    project.follow(&hint(&refused, "formwork state rm").replace("LABEL", "orders"));
     project.assert_resolved("orders");
 
     project.apply("shop", &[ROLE, &table("other", ID, "formwork { protect = true }")], &[]).ok();
