@@ -84,13 +84,11 @@ pub(super) async fn has_earlier_value(
     Ok(!opened_slots(planner, &data_source.id).await?.iter().any(|slot| contains(slot.expose(), &values)))
 }
 
-/// The values in a generator's private bytes, which are a pair of its public properties and its values.
+/// The present values in a generator's private bytes, which are a pair of its public properties and its values. Replaced values
+/// are nested in those.
 fn values_in(private: &[Secret<Json>]) -> Vec<&str> {
-    let mut values = Vec::new();
-    for state in private {
-        for_each_text(&state.expose()[1], &mut |value| values.push(value));
-    }
-    values
+    let members = private.iter().filter_map(|state| state.expose()[1].as_object()).flatten();
+    members.filter_map(|(_, value)| value.as_str()).collect()
 }
 
 /// Rejects a plan that draws a value, and leaves the earlier one with a reader or with a resource that got it from there.

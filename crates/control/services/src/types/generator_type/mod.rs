@@ -171,8 +171,8 @@ impl GeneratorPlugin {
                 return Ok(GeneratorState { shown, values: earlier.values });
             }
             if context.operation.as_ref().and_then(restored_apply).is_some() {
-                let values = earlier.values.expose()[REPLACED].clone();
-                shown[DRAWN_AT] = values[DRAWN_AT].as_str().ok_or("its earlier value is gone")?.into();
+                let mut values = earlier.values.expose()[REPLACED].clone();
+                shown[DRAWN_AT] = values.get_mut(DRAWN_AT).ok_or("its earlier value is gone")?.take();
                 return Ok(GeneratorState { shown, values: Secret::new(values) });
             }
             if Settings::read(type_name, &earlier.shown).ok().as_ref() != Some(&settings) {
