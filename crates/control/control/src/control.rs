@@ -275,7 +275,7 @@ impl Control {
         let instance = Arc::new(Instance::new(services, store, &restorer));
         let health = Arc::new(HealthMonitor::new(services, store, pipeline));
         let resources = Arc::new(Resources::new(services, store, platform, &authoriser, pipeline));
-        let operations = Arc::new(Operations::new(services, store, &authoriser, pipeline));
+        let operations = Arc::new(Operations::new(services, store, &authoriser, pipeline, restorer.clone()));
         let state = Arc::new(State::new(services, &authoriser, &planner, pipeline));
         let reviews =
             Arc::new(Reviews::new(services, store, &authoriser, &formae, &state, &formations, pipeline));

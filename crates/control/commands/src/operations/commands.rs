@@ -14,7 +14,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::history::state_edit::StateEdit;
-use formwork_deploy::shared::restore::{RestoreStatus, report_of};
+use formwork_deploy::shared::restore::RestoreStatus;
 use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -323,16 +323,16 @@ impl Operations {
         let operation = operation_view(reader, &self.services, principal, view.record.clone()).await?;
         view.record = operation.record;
         let Some(plan) = operation.plan else { return Ok(()) };
-        let restored = report_of(reader, &view.record).await?.map(|report| report.resources);
+        let restored = self.restores.corrected(&view.record).await?.map(|report| report.resources);
         let mut updates =
             outcomes::updates(&plan, &operation.events, view.state, &restored.unwrap_or_default());
         let mut left = about.left.clone();
         if let Some(apply) = restored_apply(&view.record.id)
             && let Some(apply) = reader.operation(&apply).await?
-            && let Some(report) = report_of(reader, &apply).await?
+            && let Some(report) = self.restores.corrected(&apply).await?
             && report.status == RestoreStatus::Incomplete
         {
-            left.extend(report.resources.into_iter().filter(|resource| !resource.outcome.is_undone()));
+            left.extend(report.resources.into_iter().filter(|resource| !resource.is_settled()));
         }
         if (view.record.is_incomplete || !left.is_empty()) && view.record.status == OperationStatus::Succeeded
         {

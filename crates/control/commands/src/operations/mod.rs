@@ -10,6 +10,7 @@ pub(crate) use announce::announce_restore;
 pub use commands::{CancelSelector, CommandList, CommandQuery, CommandView, Extent};
 pub use outcomes::{ChangeCounts, CommandState, ResourceUpdate, UpdateState};
 
+use async_trait::async_trait;
 use formwork_access::Authoriser;
 use formwork_access::authorise::Permit;
 use formwork_access::operations::{Intent, access_requests, follows};
@@ -19,7 +20,7 @@ use formwork_deploy::approval::{Approvals, ReviewRecord};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::history::interrupted::InterruptedOperation;
-use formwork_deploy::shared::restore::{self, ReportDoc, RestoreStatus};
+use formwork_deploy::shared::restore::{self, ReportDoc, RestoreReport, RestoreStatus};
 use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_engine::{Resumption, Waiting};
 use formwork_identity::Principal;
@@ -49,12 +50,20 @@ pub struct OperationView {
     pub formation: StackId,
 }
 
+/// The source of the reports on restores. The stored form of one that has just ended is only an intention, which reads still correct.
+#[async_trait]
+pub trait RestoreReports: Send + Sync {
+    /// The corrected report on an apply's restore, if it has one.
+    async fn corrected(&self, apply: &OperationRecord) -> Result<Option<RestoreReport>, ControlError>;
+}
+
 /// Lists, follows and cancels operations.
 pub struct Operations {
     services: Arc<Services>,
     approvals: Arc<Approvals>,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
+    restores: Arc<dyn RestoreReports>,
 }
 
 impl Operations {
@@ -63,12 +72,14 @@ impl Operations {
         store: &Arc<dyn Store>,
         authoriser: &Arc<Authoriser>,
         pipeline: &Pipeline,
+        restores: Arc<dyn RestoreReports>,
     ) -> Self {
         Self {
             services: services.clone(),
             approvals: pipeline.approvals.clone(),
             authoriser: authoriser.clone(),
             store: store.clone(),
+            restores,
         }
     }
 

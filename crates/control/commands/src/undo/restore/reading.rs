@@ -3,8 +3,9 @@
 
 use super::Restorer;
 use super::comparison::{After, Baseline, Expectation};
-use crate::operations::announce_restore;
+use crate::operations::{RestoreReports, announce_restore};
 use crate::records::stacks::labels_of;
+use async_trait::async_trait;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
     Catalog as _, Observation, OperationRecord, OperationStatus, Plan, Row, RowId, is_target_stack,
@@ -31,6 +32,13 @@ struct Reads {
     /// The present row of each resource that has an object, by its earlier one.
     rows: BTreeMap<RowId, Row>,
     observed: BTreeMap<RowId, Observation>,
+}
+
+#[async_trait]
+impl RestoreReports for Restorer {
+    async fn corrected(&self, apply: &OperationRecord) -> Result<Option<RestoreReport>, ControlError> {
+        self.report(apply).await
+    }
 }
 
 impl Restorer {

@@ -406,6 +406,23 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_state_of_an_ended_restore_includes_the_result_of_its_reads() {
+    let bench = Bench::with(things("a=1")).await;
+    let World { control, admin, provider, .. } = &bench.world;
+    bench.refuse(Operation::Create, "bad");
+    provider.next(Operation::Update, "a", How::Slow(Duration::from_secs(1)));
+    provider.next(Operation::Update, "a", How::Slow(Duration::from_secs(10)));
+    let restore = restore_id(&bench.start(super::with_bad(things("a=2"))).await);
+    sleep(Duration::from_secs(5)).await;
+    provider.next(Operation::Read, "a", How::Slow(Duration::from_secs(10)));
+    control.operations.wait(&restore).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    bench.world.put("a", "edited");
+
+    assert_eq!(bench.status(admin, &restore).await.unwrap().state, CommandState::Failed);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failed_stack_recovers_with_an_apply_that_finds_it_as_declared() {
     let bench = Bench::with(things("a=1")).await;
     let World { control, admin, .. } = &bench.world;
