@@ -23,6 +23,7 @@ use formwork_api::{
     ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem, TransportError,
 };
 use formwork_client::session::{Involvement, Planned};
+use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{ErrorCode, OperationKind, ProjectId};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
@@ -354,6 +355,8 @@ async fn follow_with(
     let mut stopping = session.listen();
     // A signal may have come before this operation was followed.
     stopping.mark_changed();
+    // A signal from before a restore has canceled its apply, and the restore is part of that.
+    let is_signal_spent = session.was_interrupted() && restored_apply(&operation.into()).is_some();
     // If the plan cannot be read, progress is shown without a bar.
     if progress.is_live()
         && let Ok(found) = session.client().get_operation(operation).await
@@ -376,6 +379,7 @@ async fn follow_with(
                     let program = hint::program();
                     let ending = match how_far {
                         Stopping::No => continue,
+                        Stopping::Canceling if is_signal_spent => continue,
                         Stopping::Canceling => {
                             progress.note(CANCELING);
                             continue;
@@ -416,7 +420,7 @@ async fn follow_with(
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
                 let outcomes = Box::pin(Outcomes::fetch(session, operation)).await?;
-                if outcomes.is_success() && session.was_interrupted() {
+                if outcomes.is_success() && session.was_interrupted() && !is_signal_spent {
                     progress.note("too late to cancel: every step had started, and all changes are made");
                 }
                 let counts = &outcomes.details.resource_counts;

@@ -232,6 +232,26 @@ fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
 }
 
 #[test]
+fn the_signal_that_cancels_an_apply_is_not_one_for_its_restore() {
+    let world = with_project(World::new());
+    let after_two = format!("value = {}", reference("FAKE::Test::Resource", "two", "net", "value"));
+    let resources = resource("two", "value = \"v\"") + &resource("three", &after_two);
+    world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
+    let apply = command(&world, "apply net.pkl --environment prod --on-failure restore --yes");
+    let child = stalled(&world, before(Operation::Create), apply);
+    signal(&child, Signal::INT);
+    wait_for("the cancel", || {
+        let listed = run(&world, "command list --output-consumer machine").ok().json();
+        listed["Commands"][0]["State"] == "Canceling"
+    });
+    release(&world);
+
+    let said = finish(child).exits(130).stderr;
+    let (_, restore) = said.split_once("restoring the state").expect("a restore");
+    assert!(restore.contains("done in") && !restore.contains("cancel"), "{said}");
+}
+
+#[test]
 fn a_restore_ends_with_its_report_also_after_a_kill() {
     let world = with_project(World::new());
     let declare = |resources: &str| world.write("net.pkl", "net", &world.target("a", "token-1"), resources);
