@@ -1,9 +1,11 @@
 //! Chooses the exit code of a command that could not read everything that it checks.
 
+use super::command_status::Outcomes;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::ui::say;
+use crate::session::Session;
 use crate::ui::style::Styles;
+use crate::ui::{hint, say};
 use formwork_api::view::{DriftReport, SyncReport};
 use formwork_api::{ApiError, Detail, ErrorDetail};
 use formwork_core_model::ErrorCode;
@@ -48,8 +50,26 @@ impl Gaps {
             Some(Exit::Conflict) => "an operation is changing a stack. Try again when it has ended",
             Some(_) => "not everything could be read. Fix the causes above and try again",
         };
-        say(format_args!("{}: the {what} is incomplete: {reason}", "error".style(Styles::new().error)));
+        say_incomplete(what, reason);
     }
+
+    /// Like [`Self::report`], for a check that has skipped the `busy` stacks. Waiting does not end an interrupted operation.
+    pub(super) async fn report_busy(self, session: &Session, what: &str, busy: &[String]) {
+        if self.exit() == Some(Exit::Conflict) {
+            for id in session.interrupted().await.unwrap_or_default() {
+                let Ok(found) = Box::pin(Outcomes::fetch(session, id.as_str())).await else { continue };
+                if busy.iter().any(|stack| found.details.stack_states.contains_key(stack)) {
+                    let advice = format!("repeat its command, or run `{} cancel {id}`", hint::program());
+                    return say_incomplete(what, &format!("operation {id} was interrupted. To end it, {advice}"));
+                }
+            }
+        }
+        self.report(what);
+    }
+}
+
+fn say_incomplete(what: &str, reason: &str) {
+    say(format_args!("{}: the {what} is incomplete: {reason}", "error".style(Styles::new().error)));
 }
 
 /// Rejects a plan whose warnings say that some live objects could not be read. The server itself rejects such a plan

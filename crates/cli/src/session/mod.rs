@@ -294,7 +294,6 @@ impl Session {
     }
 
     /// The unfinished operations that no process runs.
-    #[cfg(feature = "mcp")]
     pub(crate) async fn interrupted(&self) -> Result<Vec<OperationId>, SessionError> {
         self.inner.interrupted().await
     }

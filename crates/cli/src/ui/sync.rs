@@ -80,7 +80,7 @@ mod tests {
             ],
             "unseen": [
                 { "what": "namespace", "name": "ACME", "resources": 3, "reason": "no plugin serves it" },
-                { "what": "stack", "name": "web", "resources": 2, "reason": "an operation is changing it" },
+                { "what": "stack", "name": "web", "resources": 2, "reason": "an unfinished operation holds it" },
             ],
         });
         assert_eq!(
@@ -89,7 +89,7 @@ mod tests {
              app\n  ~ A::B  one   b-1\n      size  1 → 2\n\n\
              net\n  - A::B  two   b-2\n\n\
              warning: 3 of the namespace `ACME` not checked: no plugin serves it\n\
-             warning: 2 of the stack `web` not checked: an operation is changing it\n"
+             warning: 2 of the stack `web` not checked: an unfinished operation holds it\n"
         );
     }
 

@@ -119,7 +119,7 @@ impl Synchronized {
     /// Records objects that were skipped because an operation is changing their stack.
     pub(crate) fn skip_busy(&mut self, stack: &StackRef, resources: usize) {
         self.skipped += resources;
-        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");
+        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an unfinished operation holds it");
     }
 
     /// Records an object that was read, with its drift if it has any.

@@ -47,7 +47,7 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     drift::print(&report, values, apply.as_deref());
     // Gaps are resources or stacks that could not be checked. They take precedence in the exit code.
     let gaps = Gaps::of_drift(&report);
-    gaps.report("drift check");
+    gaps.report_busy(session, "drift check", &report.busy).await;
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
 }

@@ -168,7 +168,9 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
         Ok(())
     })?;
     let gaps = Gaps::of_sync(&report);
-    gaps.report("sync");
+    let stacks = report.unseen.iter().filter(|unseen| unseen.what == "stack");
+    let busy: Vec<String> = stacks.map(|unseen| unseen.name.clone()).collect();
+    gaps.report_busy(session, "sync", &busy).await;
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
 }

@@ -93,7 +93,7 @@ fn what_an_operation_changes_is_passed_over_and_the_rest_is_seen() {
     assert_eq!([&seen["checked"], &seen["changed"], &seen["skipped"]], [&json!(1), &json!(1), &json!(2)]);
     assert_eq!(
         seen["unseen"],
-        json!([{ "what": "stack", "name": "net", "resources": 2, "reason": "an operation is changing it" }])
+        json!([{ "what": "stack", "name": "net", "resources": 2, "reason": "an unfinished operation holds it" }])
     );
     world.home.run(&["cancel", "--force", "--yes", "--query", "stack:net"]).ok();
     finish(apply);

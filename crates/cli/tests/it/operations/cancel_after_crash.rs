@@ -42,6 +42,8 @@ fn a_killed_apply_is_reported_as_gone_and_creates_nothing_more() {
         "{}",
         locked.stderr
     );
+    let said = world.home.run(&["drift"]).exits(4).stderr;
+    assert!(said.contains("was interrupted. To end it, repeat its command, or run `formwork"), "{said}");
 
     world.home.run(&["cancel", "--stack", "other"]).exits(1);
     let canceled = world.home.run(&["cancel", "--stack", "net", "--yes"]).ok();
