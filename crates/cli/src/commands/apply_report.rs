@@ -25,8 +25,11 @@ pub(super) enum Outcome {
     Failed,
     /// Some or all of its changes were left out, because something that they depend on has failed.
     Skipped,
-    /// The operation was canceled or undone.
+    /// The operation has ended before the stack was finished.
     Stopped,
+    /// Its changes were taken back. JSON has one word for this and `Stopped`.
+    #[serde(rename = "stopped")]
+    Undone,
     /// It is not planned yet.
     Waiting,
 }
@@ -202,6 +205,7 @@ impl ApplyReport {
             own.outcome = match (own.outcome, state.map(String::as_str)) {
                 (Outcome::Stopped | Outcome::Unchanged, Some("Failed")) if has_failed_step => Outcome::Failed,
                 (Outcome::Stopped, Some("Skipped")) => Outcome::Skipped,
+                (Outcome::Stopped, Some("Undone")) => Outcome::Undone,
                 // A stack whose only change is a setting has no part in the operation.
                 (Outcome::Stopped, None) if !self.is_stopped => Outcome::Finished,
                 (Outcome::Stopped, Some("Success")) => Outcome::Finished,
@@ -257,6 +261,7 @@ impl ApplyReport {
                 Outcome::Failed => ("failed", style.error),
                 Outcome::Skipped => ("skipped after a failure", style.warning),
                 Outcome::Stopped => ("not finished", style.warning),
+                Outcome::Undone => ("undone after a failure", style.warning),
                 Outcome::Waiting => (own.waits_for.as_str(), style.warning),
             };
             let kind = if own.chart.is_some() { "chart " } else { "" };

@@ -1,5 +1,6 @@
 //! Follows the restore of an apply that has failed, and shows its report.
 
+use super::command_status::Outcomes;
 use super::deploy;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -16,10 +17,11 @@ use serde_json::{Value, json};
 const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 
 /// Waits for the restore of a failed apply, if it has one. The report is added to the `document` of machine output, or else
-/// printed. Returns an exit code only if the user leaves earlier.
+/// printed, and the apply's `outcomes` are read again. Returns an exit code only if the user leaves earlier.
 pub(super) async fn follow(
     session: &Session,
     apply: &str,
+    outcomes: &mut Outcomes,
     document: Option<&mut Value>,
 ) -> Result<Option<Exit>, CommandError> {
     let Some(mut report) = report_of(session, apply).await? else { return Ok(None) };
@@ -45,6 +47,7 @@ pub(super) async fn follow(
             return Ok(Some(exit));
         }
         report = report_of(session, apply).await?.unwrap_or(report);
+        *outcomes = Outcomes::fetch(session, apply).await?;
     }
     if let Some(document) = document {
         document["restore"] = json!(report);

@@ -516,7 +516,7 @@ pub(super) async fn follow_applied(
     };
     let followed =
         follow_to_end(session, operation, Some(NextStep::Replan(&again)), &report.labels()).await?;
-    let Some(outcomes) = followed else { return Ok(Exit::Interrupted) };
+    let Some(mut outcomes) = followed else { return Ok(Exit::Interrupted) };
     let apply = operation;
     let ended = session.client().get_operation(apply).await?;
     let Operation { operation, formation_id, .. } = &ended;
@@ -524,7 +524,8 @@ pub(super) async fn follow_applied(
     let for_machine = (id.output.output_consumer == args::Consumer::Machine).then_some(&mut document);
     // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
     if operation.status != OperationStatus::Succeeded
-        && let Some(exit) = Box::pin(super::restore::follow(session, apply, for_machine)).await?
+        && let Some(exit) =
+            Box::pin(super::restore::follow(session, apply, &mut outcomes, for_machine)).await?
     {
         return Ok(exit);
     }

@@ -60,7 +60,10 @@ impl Gaps {
                 let Ok(found) = Box::pin(Outcomes::fetch(session, id.as_str())).await else { continue };
                 if busy.iter().any(|stack| found.details.stack_states.contains_key(stack)) {
                     let advice = format!("repeat its command, or run `{} cancel {id}`", hint::program());
-                    return say_incomplete(what, &format!("operation {id} was interrupted. To end it, {advice}"));
+                    return say_incomplete(
+                        what,
+                        &format!("operation {id} was interrupted. To end it, {advice}"),
+                    );
                 }
             }
         }

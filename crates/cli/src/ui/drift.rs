@@ -61,7 +61,8 @@ fn render(found: &DriftReport, values: Values, apply: Option<&str>, style: Style
     }
     for name in &found.busy {
         let warning = "warning".style(style.warning);
-        let _ = writeln!(text, "{warning}: `{}` was not checked: an unfinished operation holds it", clean(name));
+        let _ =
+            writeln!(text, "{warning}: `{}` was not checked: an unfinished operation holds it", clean(name));
     }
     text
 }

@@ -30,7 +30,7 @@ pub struct CommandStatus {
     pub source: String,
     /// Who asked for it.
     pub subject: String,
-    /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed. Only its part in one stack can be `Skipped`.
+    /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed. Only its part in one stack can be `Skipped`, `Undone` or `Stopped`.
     #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled|Skipped)$")]
     pub state: String,
     /// When it began.
@@ -56,7 +56,7 @@ pub struct CommandDetails {
     /// `apply`, `destroy`, `rollback`, `restore`, `rotate`, `state rm` or `state mv`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The state of its part in each stack. That is a command's state, or `Skipped` after a failure in another stack.
+    /// The state of its part in each stack. That is a command's state, or `Skipped`, `Undone` or `Stopped` after a failure in another stack.
     #[serde(default)]
     pub stack_states: BTreeMap<String, String>,
     /// The number of resources in each state of `ResourceUpdates`, and of those that are `Unchanged`; absent in lists.

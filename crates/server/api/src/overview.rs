@@ -81,7 +81,7 @@ pub struct LastOperation {
     pub id: String,
     /// `apply`, `destroy`, `rollback`, `restore`, `rotate`, `state rm` or `state mv`.
     pub command: String,
-    /// The state of the stack's part: `NotStarted`, `InProgress`, `Canceling`, `Success`, `Failed`, `Canceled` or `Skipped`.
+    /// The state of the stack's part: `NotStarted`, `InProgress`, `Canceling`, `Success`, `Failed`, `Canceled`, `Skipped`, `Undone` or `Stopped`.
     pub state: String,
     /// When it began.
     pub started_at: Time,

@@ -596,7 +596,7 @@ impl PlanWorkflow<'_> {
         drop(started);
         let followed =
             follow_to_end(session, operation, Some(self.retry_advice(request)), &report.labels()).await?;
-        let Some(outcomes) = followed else { return Ok(Exit::Interrupted) };
+        let Some(mut outcomes) = followed else { return Ok(Exit::Interrupted) };
         if !machine && self.layout == Layout::Detailed {
             crate::commands::command::print_detailed(session, operation).await?;
         }
@@ -617,7 +617,8 @@ impl PlanWorkflow<'_> {
         // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
         if operation.status != OperationStatus::Succeeded
             && let Some(exit) =
-                Box::pin(restore::follow(session, id, machine.then_some(&mut document))).await?
+                Box::pin(restore::follow(session, id, &mut outcomes, machine.then_some(&mut document)))
+                    .await?
         {
             return Ok(exit);
         }

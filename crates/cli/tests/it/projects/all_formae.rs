@@ -66,6 +66,16 @@ fn outcomes(document: &Value) -> Vec<String> {
 }
 
 #[test]
+fn the_result_of_a_restored_apply_says_which_stacks_were_undone() {
+    let home = estate();
+    fs::create_dir_all(home.path().join("site/out/app")).expect("created");
+    let said = run(&home, "apply --all --yes --on-failure restore").exits(1);
+    let text = said.stdout + &said.stderr;
+    let is_undone = |line: &str| line.starts_with("  db ") && line.ends_with("undone after a failure");
+    assert!(text.lines().any(is_undone), "{text}");
+}
+
+#[test]
 fn a_failure_stops_only_its_dependents_and_the_next_apply_completes_them() {
     let home = estate();
     let validated = run(&home, "validate --all").ok();

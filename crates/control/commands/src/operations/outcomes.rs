@@ -29,10 +29,14 @@ pub enum CommandState {
     Success,
     /// It ended with an error, or it has left a part of its request undone.
     Failed,
-    /// It was canceled. A stack's part may also have been stopped or undone after the failure of another.
+    /// It was canceled.
     Canceled,
-    /// Of a stack's part: it needs something that has failed in another stack.
+    /// Of a stack's part: some or all of its changes were left out after a failure in another stack.
     Skipped,
+    /// Of a stack's part: its changes were taken back after a failure in another stack.
+    Undone,
+    /// Of a stack's part: a failure in another stack has ended it, and changes that it had made are not undone.
+    Stopped,
 }
 
 impl CommandState {
@@ -46,6 +50,8 @@ impl CommandState {
             Self::Failed => "Failed",
             Self::Canceled => "Canceled",
             Self::Skipped => "Skipped",
+            Self::Undone => "Undone",
+            Self::Stopped => "Stopped",
         }
     }
 
@@ -380,7 +386,7 @@ pub(super) fn stack_states<'p>(
     updates: &[ResourceUpdate],
     whole: CommandState,
 ) -> BTreeMap<&'p str, CommandState> {
-    use UpdateState::{Failed, Left, Rejected, Success, Unchanged};
+    use UpdateState::{Failed, Left, Rejected, Success, Unchanged, Undone};
     let mut states: BTreeMap<&str, BTreeSet<UpdateState>> = BTreeMap::new();
     for update in updates.iter().filter(|update| update.is_listed || update.state == Rejected) {
         // The step of a move belongs to the new stack, and changes the old one too.
@@ -405,12 +411,14 @@ pub(super) fn stack_states<'p>(
         let own = states.remove(stack).unwrap_or_default();
         let state = if may_stand && own.iter().all(|state| matches!(state, Success | Unchanged)) {
             CommandState::Success
-        } else if is_of_target || has_failed(&own) {
+        } else if is_of_target || has_failed(&own) || whole == CommandState::Canceled {
             whole
-        } else if own.contains(&Rejected) {
+        } else if own.contains(&Undone) && !own.contains(&Success) {
+            CommandState::Undone
+        } else if own.contains(&Rejected) || !own.contains(&Success) {
             CommandState::Skipped
         } else {
-            CommandState::Canceled
+            CommandState::Stopped
         };
         parts.insert(stack, state);
     }

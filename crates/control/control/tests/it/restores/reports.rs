@@ -359,6 +359,7 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
                     truth.writes.iter().any(|write| write.is_refused && write.label.starts_with(stack));
                 match state {
                     CommandState::Failed => assert!(has_refusal, "`{stack}` has not failed: {context}"),
+                    CommandState::Canceled => assert_eq!(command.state, *state, "`{stack}` in {context}"),
                     CommandState::Success if command.name == "apply" => {
                         assert!(
                             project.is_as_declared(stack, &truth.after),
@@ -396,6 +397,7 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
         "apply Failed",
         "apply Skipped",
         "apply Canceled",
+        "apply Undone",
         "rollback Success",
         "restore Success",
         "restore Failed",
