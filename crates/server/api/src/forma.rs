@@ -63,6 +63,11 @@ pub struct FormaCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub places: Option<Json>,
+    /// To apply a forma: the bytes of the files that it uploads, in Base64, by their names below their targets' working
+    /// directories. They are used where the server has no such file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub uploads: Option<Json>,
     /// Whether undeclared resources are deleted or kept; required to apply a forma.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<FormaMode>,

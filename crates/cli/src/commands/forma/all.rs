@@ -335,7 +335,7 @@ async fn plan_outputs(
     forma.selection = Selection { replace, readdress, ..for_every_round(&given) };
     #[cfg(feature = "terraform")]
     super::sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
-    let body = json!(FormaCommand { plan_out: false, ..apply_request(arguments, &forma) });
+    let body = json!(FormaCommand { plan_out: false, ..apply_request(session, arguments, &forma) });
     send_request(session, HttpMethod::Post, "/commands", query, Some(&body), &drawn).await
 }
 
@@ -379,7 +379,7 @@ async fn run_round(
     rounds: &Rounds,
     report: &mut ApplyReport,
 ) -> Result<Exit, CommandError> {
-    let request = apply_request(arguments, &forma);
+    let request = apply_request(session, arguments, &forma);
     let description = forma.description.take();
     drop(forma);
     let no_decisions = FormaDecisions::default();

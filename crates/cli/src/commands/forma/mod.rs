@@ -32,6 +32,8 @@ mod template_safeguards;
 mod terraform;
 pub(super) mod terraform_json;
 mod unfinished_import;
+#[cfg(feature = "terraform")]
+mod uploads;
 mod validate;
 mod waiting_charts;
 mod work;
@@ -250,7 +252,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             say(format_args!("\napply: planning the charts that have waited\n"));
         }
         rounds = rounds.and(&forma);
-        let request = apply_request(arguments, &forma);
+        let request = apply_request(session, arguments, &forma);
         // The request has its own copy of the resources, which may be large, so free this one.
         drop(forma);
         if arguments.review.is_some() {
@@ -299,7 +301,8 @@ async fn load_round(
 }
 
 /// The request that plans the apply of a forma.
-fn apply_request(arguments: &FormaApply, forma: &formwork_forma::Forma) -> FormaCommand {
+#[cfg_attr(not(feature = "terraform"), expect(unused_variables, reason = "only providers upload files"))]
+fn apply_request(session: &Session, arguments: &FormaApply, forma: &formwork_forma::Forma) -> FormaCommand {
     let mut document = wire::write(forma);
     if arguments.mode() == formwork_api::FormaMode::Patch {
         wire::add_defaults(&mut document, forma);
@@ -307,6 +310,8 @@ fn apply_request(arguments: &FormaApply, forma: &formwork_forma::Forma) -> Forma
     FormaCommand {
         forma: Some(document),
         places: Some(Places::from_source_map(&forma.source_map).to_json()),
+        #[cfg(feature = "terraform")]
+        uploads: uploads::for_server(session, forma),
         mode: Some(arguments.mode()),
         force: arguments.forces_all(),
         on_dependents: arguments.on_dependents(),

@@ -105,7 +105,7 @@ async fn planned_writes(
     work: &PlanWorkflow<'_>,
     Evaluated { forma, drawn }: &Evaluated,
 ) -> Result<Writes, CommandError> {
-    let mut request = FormaCommand { plan_out: false, ..apply_request(arguments, forma) };
+    let mut request = FormaCommand { plan_out: false, ..apply_request(session, arguments, forma) };
     if let Some(document) = &mut request.forma {
         if let Some(file) = &work.options.source.file {
             document["SourceFile"] = file.as_str().into();

@@ -1,7 +1,7 @@
 //! The real AWS provider uploads a private copy of a function's archive.
 
 use super::bridged::Life;
-use formwork_rig::{Moto, Project, or_skip};
+use formwork_rig::{Moto, Project, ProjectServer, or_skip};
 use std::fs;
 use std::path::Path;
 
@@ -62,6 +62,17 @@ fn a_saved_plan_and_a_rollback_upload_their_own_code() {
     let said = life.run(0, &format!("rollback --to {good} --yes"));
     assert_eq!(running(), first);
     assert!(!said.contains("filename") && !archive.exists(), "{said}");
+
+    // This server has no `api.zip` in its directory.
+    let elsewhere = life.0.home().join("server");
+    fs::create_dir(&elsewhere).expect("the home is writable");
+    let _server =
+        ProjectServer::start(life.0.command("server start").current_dir(elsewhere)).expect("a server");
+    let sent = build("sent");
+    life.run(0, "plan --plan-out sent.plan");
+    fs::remove_file(&archive).expect("it is removed");
+    life.run(0, "apply --plan sent.plan --yes");
+    assert_eq!(running(), sent);
     let state = life.run(0, "state show api");
     assert!(state.contains("api.zip") && !state.contains("/api.zip"), "{state}");
 }

@@ -18,6 +18,7 @@ pub fn request(command: FormaCommandKind, project_id: Option<&str>) -> FormaComm
         plan: None,
         query: None,
         places: None,
+        uploads: None,
         mode: None,
         simulate: true,
         plan_out: false,

@@ -535,6 +535,7 @@ fn plan_options(whole: &ApplyForma, selected: &Forma) -> PlanOptions {
     PlanOptions {
         for_guards: PlannedCommand::Apply,
         forma: Arc::clone(forma),
+        uploads: whole.options.uploads.clone(),
         mode: Some(whole.mode),
         reconciled: if whole.mode == Mode::Reconcile { stack_labels(selected) } else { BTreeSet::new() },
         dependents: Dependents::NeedFlagUnlessBound,

@@ -136,7 +136,7 @@ impl FormaPlanner {
             takeovers::delete_only_empty(&mut output.plan, &consent.forced, &self.services.catalog);
         }
         let files = LocalFiles::new(self, &output.plan, &input.rows);
-        Box::pin(files.record(&mut output, options.puts_back, &mut input.provider_plan_cache.files)).await?;
+        Box::pin(files.record(&mut output, &options, &mut input.provider_plan_cache.files)).await?;
         let mut prepared = self.pipeline.preparer.prepare(output, input.rows).await?;
         prepared.unasked = std::mem::take(&mut input.provider_plan_cache.unasked);
         prepared.asked = std::mem::take(&mut input.provider_plan_cache.asked);

@@ -1,11 +1,12 @@
 //! The options with which a verb has its desired state planned.
 
-use formwork_core_model::{Mode, OnFailure, Path};
+use formwork_core_model::{FileContent, Mode, OnFailure, Path};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{GuardContext, PlannedCommand};
 use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Words the error for the drift that a plan may not overwrite.
@@ -18,6 +19,8 @@ pub struct PlanOptions {
     pub for_guards: PlannedCommand,
     /// The whole source, with the names that its flags give. Without a source it has only those names.
     pub forma: Arc<Forma>,
+    /// The files that came with that source, which stand in for the uploads that this machine lacks.
+    pub uploads: BTreeMap<PathBuf, FileContent>,
     /// The way in which that source is applied, if there is one.
     pub mode: Option<Mode>,
     /// The labels of the stacks that the source reconciles. Their owners are checked already.
@@ -75,6 +78,7 @@ impl Default for PlanOptions {
         Self {
             for_guards: PlannedCommand::Other,
             forma: Arc::default(),
+            uploads: BTreeMap::new(),
             mode: None,
             reconciled: BTreeSet::new(),
             dependents: Dependents::NeedFlag,

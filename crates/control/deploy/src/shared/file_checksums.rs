@@ -98,14 +98,13 @@ impl Checksums {
 
     /// Whether a text is the SHA-256 or the MD5 of a file, in hexadecimal or Base64.
     pub fn is_of(&self, text: &str, file: &Path) -> bool {
-        let spells = |sum: Vec<u8>| {
-            let mut hex = String::new();
-            for byte in &sum {
-                let _ = write!(hex, "{byte:02x}");
-            }
-            text == hex || text == BASE64_STANDARD.encode(&sum)
-        };
-        self.sha256(file).is_some_and(spells) || self.read::<Md5>(file).is_some_and(spells)
+        let is_spelt = |sum: Vec<u8>| spells(text, &sum);
+        self.sha256(file).is_some_and(is_spelt) || self.read::<Md5>(file).is_some_and(is_spelt)
+    }
+
+    /// Whether a text is [such a checksum](Self::is_of) of a file with this content.
+    pub fn is_of_content(text: &str, content: &FileContent) -> bool {
+        spells(text, &Sha256::digest(content.expose())) || spells(text, &Md5::digest(content.expose()))
     }
 
     /// The metadata of a file or a directory that a plugin may send.
@@ -170,6 +169,15 @@ impl Checksums {
         let left = self.bytes_left.load(Ordering::Relaxed).checked_sub(bytes);
         left.inspect(|left| self.bytes_left.store(*left, Ordering::Relaxed)).is_some()
     }
+}
+
+/// Whether a text is a checksum in hexadecimal or Base64.
+fn spells(text: &str, checksum: &[u8]) -> bool {
+    let mut hex = String::new();
+    for byte in checksum {
+        let _ = write!(hex, "{byte:02x}");
+    }
+    text == hex || text == BASE64_STANDARD.encode(checksum)
 }
 
 /// It covers the name too, so that nobody can test a guess of one file with another.

@@ -18,14 +18,18 @@ use crate::routing::{get, post};
 use crate::{request_options, routes, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{DiffBasis, ExtractFormat, Gate, Principal, RequestOptions};
-use formwork_core_model::{Json, Mode, OnFailure, ProjectId, TypeName};
+use formwork_core_model::{FileContent, Json, Mode, OnFailure, ProjectId, Secret, TypeName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
 use formwork_forma_model::versions::SchemaLocation;
 use formwork_forma_model::wire::{Places, from_json};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 pub(super) const PROJECT: Parameter = Parameter {
@@ -193,14 +197,15 @@ async fn submit(
     }
 }
 
-/// Reads a command from JSON. Its forma and places may be large, and deserialising would copy them, so they are moved.
+/// Reads a command from JSON. Its forma, places and uploads may be large, and deserialising would copy them, so they are moved.
 async fn read_command(app: &App, request: Request) -> Result<wire::FormaCommand, RejectedBody> {
     let (parts, body) = request.into_parts();
     let mut body = crate::body::read_command(&parts.headers, body, &app.options).await?;
     let mut take = |name: &str| body.get_mut(name).map(Json::take).filter(|value| !value.is_null());
     let forma = take("forma");
     let places = take("places");
-    Ok(wire::FormaCommand { forma, places, ..shaped(body)? })
+    let uploads = take("uploads");
+    Ok(wire::FormaCommand { forma, places, uploads, ..shaped(body)? })
 }
 
 /// Applies or destroys, as the body says.
@@ -295,9 +300,21 @@ pub(super) fn apply_request(
             force: body.force,
             cascade: body.on_dependents == wire::OnDependents::Cascade,
             plan_hash: views::plan_hash(body.plan_hash)?,
+            uploads: body.uploads.map(uploads).transpose()?.unwrap_or_default(),
             ..options
         },
     })
+}
+
+/// Decodes a body's `uploads`. Their names are only compared with a plan's, and never opened.
+fn uploads(json: Json) -> Result<BTreeMap<PathBuf, FileContent>, ApiFailure> {
+    let invalid = || ApiFailure::validation("`uploads` must be an object of texts in Base64");
+    let Json::Object(files) = json else { return Err(invalid()) };
+    let decode = |(name, text): (String, Json)| {
+        let bytes = text.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok()).ok_or_else(invalid)?;
+        Ok((PathBuf::from(name), Arc::new(Secret::new(bytes))))
+    };
+    files.into_iter().map(decode).collect()
 }
 
 /// Applies a forma. With `simulate` it only plans, and with `plan_out` too it returns the plan as a file.

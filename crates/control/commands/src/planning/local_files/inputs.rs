@@ -1,6 +1,7 @@
 //! Makes the files that a plan sends its inputs. It carries the bytes of uploads, and has only the digests of the others.
 
 use super::{LocalFiles, NamedFile, checksums_beside, output_of};
+use crate::planning::options::PlanOptions;
 use formwork_core_model::Catalog as _;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, FileContent, InputFile, Patch, Plan, Planned, Row, RowId, Step};
@@ -34,10 +35,11 @@ impl LocalFiles<'_> {
     pub(crate) async fn record(
         &self,
         output: &mut PlanOutput,
-        is_undo: bool,
+        options: &PlanOptions,
         carried: &mut BTreeMap<PathBuf, FileContent>,
     ) -> Result<(), ControlError> {
         let PlanOutput { plan, attachments, .. } = output;
+        let is_undo = options.puts_back;
         let shown = std::mem::take(carried);
         let mut room = MAX_CARRIED_BYTES;
         let (sent, written) = self.sent_files(plan);
@@ -51,9 +53,14 @@ impl LocalFiles<'_> {
                 continue;
             }
             let read = || {
-                let is_input = content.is_some() || self.is_input(plan, &plan.steps[step], &file);
+                let step = &plan.steps[step];
+                // A file on this disk comes first. A data source may just have built it.
+                let received = options.uploads.get(&self.path(&step.target.name, &file.name));
+                let received = received.filter(|_| is_uploaded && !file.location.exists());
+                let is_input = content.is_some() || self.is_input(plan, step, &file, received);
                 if is_input && is_uploaded && content.is_none() {
-                    let known = carried.get(&file.location).or(shown.get(&file.location)).cloned();
+                    let known = carried.get(&file.location).or(shown.get(&file.location));
+                    let known = known.or(received.filter(|bytes| bytes.expose().len() <= room)).cloned();
                     content = known.or_else(|| self.checksums.content(&file.location, room));
                     if let Some(content) = &content
                         && carried.insert(file.location.clone(), content.clone()).is_none()
@@ -139,19 +146,20 @@ impl LocalFiles<'_> {
     }
 
     /// Whether the present content of a file is the one to send. It is not if the apply may build the file first, unless the
-    /// step declares that content's checksum.
-    fn is_input(&self, plan: &Plan, step: &Step, file: &NamedFile) -> bool {
+    /// step declares that content's checksum. `received` is the content that came with the request, in place of a missing file.
+    fn is_input(&self, plan: &Plan, step: &Step, file: &NamedFile, received: Option<&FileContent>) -> bool {
         let has_checksum = || {
             let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
-            checksums_beside(&properties, file)
-                .iter()
-                .any(|(_, text)| self.checksums.is_of(text, &file.location))
+            checksums_beside(&properties, file).iter().any(|(_, text)| match received {
+                Some(content) => Checksums::is_of_content(text, content),
+                None => self.checksums.is_of(text, &file.location),
+            })
         };
-        if !file.location.exists() {
+        if received.is_none() && !file.location.exists() {
             // An approved plan may have been shown with it.
             return self.is_uploaded(&step.type_name, file);
         }
-        self.checksums.is_comparable(&file.location)
+        (received.is_some() || self.checksums.is_comparable(&file.location))
             && (!self.may_be_built(plan, step, file) || has_checksum())
     }
 

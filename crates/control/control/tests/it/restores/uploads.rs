@@ -6,7 +6,7 @@ use crate::world::{Sealed as _, World, approving};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, OutsideTypes, Proposal, RequestOptions, Requirement, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, OperationId, PluginHints};
+use formwork_core_model::{ErrorCode, Json, OperationId, PluginHints, Secret};
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::{Record as _, Store as _, StoredFile};
 use serde_json::json;
@@ -151,6 +151,39 @@ async fn a_review_uploads_the_submitted_bytes_and_covers_no_other_build() {
     let applied = control.reviews.apply(admin, &review.id, &options).await.unwrap();
     service.bench.world.succeeds(&applied.operation.unwrap()).await;
     assert_eq!(service.running_code(), "reviewed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_review_takes_an_upload_from_the_disk_or_else_from_its_request_and_needs_one() {
+    let service = Service::new().await;
+    service.succeed("first").await;
+    let World { control, admin, .. } = &service.bench.world;
+    let requirement = Requirement { allow_self: true, ..Requirement::default() };
+    control.reviews.require(admin, None, "app", requirement).await.unwrap();
+    let approver = service.bench.world.approver().await;
+    let submit = async |forma: Json, sent: Option<&str>| {
+        let mut request = service.bench.world.request(forma);
+        let content = sent.map(|code| Arc::new(Secret::new(code.as_bytes().to_vec())));
+        request.options.uploads.extend(content.map(|content| (service.archive(), content)));
+        let proposal = Proposal::Apply(request);
+        let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+        control.reviews.submit(admin, submission, |_| Json::Null).await
+    };
+    for (code, expected) in [("on disk", "on disk"), ("gone", "sent")] {
+        let forma = service.release(code);
+        if code == "gone" {
+            fs::remove_file(service.archive()).unwrap();
+        }
+        let review = submit(forma, Some("sent")).await.unwrap();
+        control.reviews.approve(&approver, &review.id, None, None).await.unwrap();
+        let applied = control.reviews.apply(admin, &review.id, &RequestOptions::default()).await.unwrap();
+        service.bench.world.succeeds(&applied.operation.unwrap()).await;
+        assert_eq!(service.running_code(), expected);
+    }
+
+    let forma = with(things("api=4 new=1"), "/Resources/1/Properties/source", json!(service.archive()));
+    let Err(error) = submit(forma, None).await else { panic!("it was submitted") };
+    assert!(error.message.contains("which `new` uploads, is missing"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

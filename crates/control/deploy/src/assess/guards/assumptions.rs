@@ -66,7 +66,7 @@ pub(super) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     check_hash(context).await?;
-    if context.intent == Intent::Run {
+    if matches!(context.intent, Intent::Run | Intent::Review) {
         check_missing_uploads(context.plan).await?;
     }
     let mut observed = Observations::new();
@@ -158,13 +158,15 @@ fn check_rows(plan: &Plan, rows: &[Row], assumed: &Assumptions) -> Result<(), Co
 }
 
 /// Fails if an upload that was missing when the plan was made still is. A replacement would delete its object, and then fail.
+/// A review would waste its approval.
 async fn check_missing_uploads(plan: &Plan) -> Result<(), ControlError> {
     for InputFile { label, name, path, .. } in plan.files.iter().filter(|file| file.digest.is_empty()) {
         let exists = BlockingPool::default().run(|| path.exists()).await;
         if !exists {
             return Err(ControlError::validation(format!(
                 "`{name}`, which `{label}` uploads, is missing. Build it, or name the step that builds it in `dependsOn`. A \
-                 server reads it from its own disk, so there give an absolute path, or set the target's `workingDirectory`."
+                 server gets at most 32 MiB of a forma's uploads, and no file that looks like a credential or a state. Put any \
+                 other on the server's disk, and give its absolute path."
             )));
         }
     }

@@ -4,10 +4,11 @@ use crate::shared::outdated::Assumptions;
 use crate::shared::request::decisions::Decisions;
 use crate::shared::request::emergency::EmergencyReason;
 use crate::shared::request::{AskedQuestions, Refresh};
-use formwork_core_model::PlanHash;
+use formwork_core_model::{FileContent, PlanHash};
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The maximum length of a project's id, in bytes.
@@ -48,6 +49,8 @@ pub struct RequestOptions {
     pub environment: Option<EnvironmentName>,
     /// The texts of the rules that the request brings from its project, by name. They add to the stored ones.
     pub project_rules: Arc<BTreeMap<String, String>>,
+    /// The files that came with the apply of a forma, by their names below their targets' working directories.
+    pub uploads: BTreeMap<PathBuf, FileContent>,
     /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
     pub review_id: Option<String>,
     /// A fresh plan with the changes of that review, which runs in place of the stored one. Only the use case that has
