@@ -118,7 +118,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             assessment.refuse(RefusalKind::Rejected, error);
         }
         if self.options.mode == Some(Mode::Reconcile) {
-            super::rollbacks::check(&self.planner.services, context, assessment).await?;
+            let forma = &self.options.forma;
+            let is_whole = forma.selection.only.is_empty() && !forma.leaves_out();
+            super::rollbacks::check(&self.planner.services, context, is_whole, assessment).await?;
         }
         Ok(())
     }

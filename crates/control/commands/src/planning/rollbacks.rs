@@ -2,6 +2,7 @@
 
 use crate::records::from_rows::by_id;
 use crate::records::stacks::StackDoc;
+use crate::records::stacks::rolled_back::RolledBack;
 use formwork_core_model::{Diagnostic, ErrorCode};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
@@ -14,10 +15,12 @@ use formwork_services::services::Services;
 use formwork_store_core::Record as _;
 use std::collections::BTreeSet;
 
-/// Refuses each step that repeats a change which was rolled back, unless `--force` allows it.
+/// Refuses each step that repeats a change which was rolled back, unless `--force` allows it. `is_whole` says that the plan
+/// covers all of its source.
 pub(super) async fn check(
     services: &Services,
     context: &GuardContext<'_>,
+    is_whole: bool,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, options, intent, .. } = *context;
@@ -27,9 +30,16 @@ pub(super) async fn check(
     let mut errors = Vec::new();
     for stack in writes().map(|step| &step.stack).collect::<BTreeSet<_>>() {
         let Some(record) = StackDoc::load(&*services.reader, stack.as_str()).await? else { continue };
-        for step in writes().filter(|step| step.stack == *stack) {
-            let present = step.row.existing().and_then(|id| sent(rows.get(id)?));
-            let mut all = record.doc.rolled_back.iter();
+        let own = plan.steps.iter().filter(|step| step.stack == *stack);
+        let steps: Vec<_> =
+            own.map(|step| (step, step.row.existing().and_then(|id| sent(rows.get(id)?)))).collect();
+        // A source that has revised any of these changes is a fix, and may keep the new resources of its release.
+        let mut changes = record.doc.rolled_back;
+        if changes.iter().any(|change| change.is_revised(&steps, is_whole, &services.key)) {
+            changes.retain(|change| !matches!(change, RolledBack::Create { .. }));
+        }
+        for (step, present) in steps {
+            let mut all = changes.iter();
             let Some(change) = all.find_map(|change| change.repeated_by(step, present, &services.key)) else {
                 continue;
             };

@@ -97,6 +97,36 @@ impl RolledBack {
             _ => None,
         }
     }
+
+    /// Whether a plan is known to declare its subject differently from the release that was rolled back. `steps` are those
+    /// of its stack, each with the properties of its row. Only in a whole source does a missing step mean a removal.
+    pub(crate) fn is_revised(&self, steps: &[(&Step, Option<&Stored>)], is_whole: bool, key: &InstanceKey) -> bool {
+        let own = steps.iter().find(|(step, _)| match self {
+            Self::Value { row, .. } => {
+                step.row.existing() == Some(row)
+                    && !matches!(step.action, Action::Delete { replacing: true } | Action::Cleanup { .. })
+            }
+            Self::Create { type_name, label, .. } | Self::Delete { type_name, label } => {
+                (type_name, label) == (&step.type_name, &step.label)
+            }
+        });
+        let Some(&(step, present)) = own else { return is_whole && matches!(self, Self::Create { .. }) };
+        match (self, &step.action) {
+            (Self::Value { path, digest, .. }, Action::Update | Action::Replace) => {
+                let planned = step.after.as_ref().and_then(|after| planned_digest(after, path, key));
+                planned.is_some_and(|planned| planned != *digest)
+            }
+            (Self::Value { path, digest, .. }, Action::NoOp | Action::Record) => {
+                present.is_some_and(|present| sent_digest(present, path, key) != *digest)
+            }
+            (Self::Create { .. }, Action::Create) => {
+                present.is_none() && self.repeated_by(step, present, key).is_none()
+            }
+            (Self::Value { .. }, Action::Delete { .. })
+            | (Self::Delete { .. }, Action::NoOp | Action::Record | Action::Update | Action::Replace) => true,
+            _ => false,
+        }
+    }
 }
 
 /// The innermost members below a path that a step is known to change. A list counts as one value.

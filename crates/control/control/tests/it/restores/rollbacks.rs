@@ -163,6 +163,37 @@ async fn a_fix_with_other_values_goes_through_after_a_rollback() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_fix_may_keep_the_new_resources_of_its_release() {
+    for (good, bad, fix) in [
+        ("web=1", "web=2 new=1", "new=1 web=3"),
+        ("web=1", "web=2 new=1", "new=1 web=1"),
+        ("web=1", "web=1 new=1 two=1", "new=1 two=2 web=1"),
+        ("web=1", "web=1 new=1 two=1", "new=1 web=1"),
+        ("web=1 old=1", "web=1 new=1", "new=1 old=1 web=1"),
+    ] {
+        let bench = Bench::after_rollback(good, bad).await;
+        bench.succeed(things(fix)).await;
+        assert_eq!(bench.objects(), fix);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fix_of_one_value_does_not_bring_back_another() {
+    let bench = Bench::after_rollback("web=1 api=1", "web=2 api=2 new=1").await;
+    let messages = bench.stops(things("web=3 api=2 new=1")).await;
+    assert_eq!(messages, ["The plan gives `api.value` the value that a rollback has taken back"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_an_unrelated_edit_nor_a_selection_fixes_a_release_that_only_added_resources() {
+    let bench = Bench::after_rollback("web=1", "web=1 new=1 two=1").await;
+    assert_eq!(bench.stops(things("web=1 new=1 two=1")).await.len(), 2);
+    assert_eq!(bench.stops(things("web=5 new=1 two=1 other=1")).await.len(), 2);
+    let partial = with(things("web=1 new=1 two=1"), "/Selection", json!({ "Exclude": ["two"] }));
+    assert_eq!(bench.stops(partial).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_apply_of_the_reverted_source_ends_the_protection_of_a_rollback() {
     let bench = Bench::after_rollback("web=1", "web=2").await;
     bench.world.apply(things("web=1")).await.unwrap();
