@@ -294,7 +294,7 @@ fn unshown(before: &Snapshot, after: &Snapshot, plan: Option<&PlannedForma>) -> 
             return Some(format!("`{}` changed from {old:?} to {new:?}", row.label));
         }
     }
-    // A stack that loses its last resource goes, and its policies with it.
+    // A stack that loses its last resource may go, and its policies with it.
     for (stack, policies) in &after.policies {
         let is_shown =
             plan.is_some_and(|plan| plan.settings.iter().any(|line| line.stack.as_ref() == Some(stack)));

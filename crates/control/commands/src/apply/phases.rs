@@ -223,7 +223,7 @@ impl ApplyPlanner {
         .await?;
         warnings.extend(check_outputs(&self.services, caller, project, &request.forma).await?);
 
-        let mut stacks = known_stacks(&self.services, &desired, &request.forma).await?;
+        let mut stacks = known_stacks(&self.services, &desired, &request.forma, mode).await?;
         super::safeguards::add_stack_flags(&whole.forma, &mut stacks);
         self.check_stacks_exist(caller, project, request, &stacks).await?;
         warnings.extend(request.origin().check(

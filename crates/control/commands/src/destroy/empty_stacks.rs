@@ -1,4 +1,4 @@
-//! The stacks that a failed apply has left without resources. A destroy has no row of theirs to delete, so it lists their
+//! The stacks that have no resources. A destroy has no row of theirs to delete, so it lists their
 //! removal as a change of settings.
 
 use super::{DestroyForma, RowFilter};

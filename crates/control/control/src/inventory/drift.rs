@@ -231,7 +231,7 @@ impl DriftReports {
         source: Option<&Forma>,
     ) -> Result<StackDrift, ControlError> {
         let mut rows = self.idle_rows(caller, id).await?;
-        let is_unapplied = is_forma_stack(id) && !rows.iter().any(Row::is_live);
+        let mut is_unapplied = is_forma_stack(id) && !rows.iter().any(Row::is_live);
         if let Some(forma) = source {
             self.pipeline.versions.adopt([id.clone()].into()).await?;
             let own: Vec<&Row> = rows.iter().collect();
@@ -291,6 +291,7 @@ impl DriftReports {
         if is_forma_stack(id)
             && let Some(record) = known_stack(&self.services, project, name).await?.record
         {
+            is_unapplied &= !record.doc.is_declared_empty;
             let changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
             behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(caller, project)));
             source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);

@@ -97,6 +97,9 @@ pub struct StackDoc {
     /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) resources_file: Option<String>,
+    /// Whether its source declares no resources, so that having none is no failure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_declared_empty: bool,
     /// The resources that another file has added with `--only` or `--exclude`, or moved in with a patch. A destroy of the stack's file leaves them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) added_by_other_files: BTreeSet<Label>,
@@ -186,6 +189,7 @@ impl StackDoc {
             source_file: before.source_file,
             source_inputs: before.source_inputs,
             resources_file: before.resources_file,
+            is_declared_empty: before.is_declared_empty,
             added_by_other_files: before.added_by_other_files,
             pending_outputs: before.pending_outputs,
             unconfirmed_outputs: before.unconfirmed_outputs,
@@ -205,6 +209,12 @@ impl StackDoc {
             },
             outputs: if mode == Mode::Patch { before.outputs } else { outputs::OutputDeclarations::new() },
         }
+    }
+
+    /// Whether it stays without any resource, for the sake of its declared outputs or policies.
+    pub(crate) fn outlives_resources(&self) -> bool {
+        let outputs = self.pending_outputs.as_ref().unwrap_or(&self.outputs);
+        self.is_declared_empty && !(outputs.is_empty() && self.policies.is_empty())
     }
 
     /// The labels of the named policies that it refers to.
@@ -358,11 +368,13 @@ pub(crate) async fn stacks_named(
     Ok(objects.map(StackRecord::decode).collect::<Result<_, _>>()?)
 }
 
-/// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
+/// The desired stacks, and those that a forma declares or gives outputs without resources. Of these, a whole reconcile
+/// creates the declared ones that have outputs; the others must exist.
 pub(crate) async fn known_stacks(
     services: &Services,
     desired: &Desired,
     forma: &Forma,
+    mode: Mode,
 ) -> Result<Vec<NamedStack>, ControlError> {
     let mut known: Vec<NamedStack> = Vec::new();
     for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
@@ -374,12 +386,22 @@ pub(crate) async fn known_stacks(
     for label in labels {
         if known.iter().all(|known| known.label != label) {
             let without_resources = known_stack(services, &desired.project, label).await?;
-            if without_resources.record.is_some() {
+            let publishes = forma.all_outputs().any(|output| output.stack == Some(label));
+            if without_resources.record.is_some() || publishes && declares_empty(forma, mode, label) {
                 known.push(without_resources);
             }
         }
     }
     Ok(known)
+}
+
+/// Whether a request reconciles a whole forma that declares a stack without resources.
+fn declares_empty(forma: &Forma, mode: Mode, label: &str) -> bool {
+    mode == Mode::Reconcile
+        && forma.selection.only.is_empty()
+        && !forma.leaves_out()
+        && forma.stacks.iter().any(|stack| *stack.label == *label)
+        && forma.resources.iter().all(|resource| *resource.stack != *label)
 }
 
 /// Loads a stack by its label. One that does not exist has no record.
@@ -480,6 +502,13 @@ pub(super) fn record_writes(
                 after.resources_file.clone_from(&before.resources_file);
             }
         }
+        if declares_empty(forma, mode, label) {
+            // A file with only the settings of another file's stack does not bring that into the plan.
+            after.is_declared_empty |= record.is_none() || plan.stacks.iter().any(|stack| stack.id == *id);
+        } else if mode == Mode::Reconcile && forma.resources.iter().any(|resource| *resource.stack == **label)
+        {
+            after.is_declared_empty = false;
+        }
         let is_own_file = after.resources_file == origin.file;
         for step in plan.steps.iter().filter(|step| step.stack == *id) {
             // What a patch creates has a mark in its row.
@@ -498,6 +527,7 @@ pub(super) fn record_writes(
             && before.resources_file == after.resources_file
             && before.added_by_other_files == after.added_by_other_files;
         let is_same_otherwise = before.lookups == after.lookups
+            && before.is_declared_empty == after.is_declared_empty
             && before.after == after.after
             && before.rolled_back == after.rolled_back
             && before.root_states == after.root_states
@@ -624,6 +654,12 @@ fn is_still_declared(stack: &PlannedStack, record: &StoredObject, ending: &Endin
     if plan.kind == OperationKind::Delete || own.iter().any(has_not_arrived) {
         return false;
     }
+    let doc = StackDoc::from_document(&record.id, &record.doc).unwrap_or_default();
+    let renames_it =
+        |change: &SettingChange| change.kind == "label" && change.before == Some(doc.label.as_str().into());
+    if doc.is_declared_empty && !SettingChange::of_plan(plan).iter().any(renames_it) {
+        return doc.outlives_resources() || !ending.has_finished(&stack.id);
+    }
     let moves_out =
         |step: &Step| step.move_source().is_some_and(|source| source.stack == Some(&*stack.key.name));
     let creates =
@@ -631,8 +667,7 @@ fn is_still_declared(stack: &PlannedStack, record: &StoredObject, ending: &Endin
     let changes_only_settings = own.is_empty() && stack.metadata.is_some();
     // A restore has cleared the settings of a stack that its apply created. Any other was there before.
     let is_restored = matches!(plan.restore, Some(RestoreRole::Restore { .. }))
-        && StackDoc::from_document(&record.id, &record.doc)
-            .is_ok_and(|doc| !doc.policies.is_empty() || !doc.outputs.is_empty());
+        && (!doc.policies.is_empty() || !doc.outputs.is_empty());
     own.iter().any(creates) || (changes_only_settings || is_restored) && !plan.steps.iter().any(moves_out)
 }
 

@@ -100,7 +100,12 @@ impl RolledBack {
 
     /// Whether a plan is known to declare its subject differently from the release that was rolled back. `steps` are those
     /// of its stack, each with the properties of its row. Only in a whole source does a missing step mean a removal.
-    pub(crate) fn is_revised(&self, steps: &[(&Step, Option<&Stored>)], is_whole: bool, key: &InstanceKey) -> bool {
+    pub(crate) fn is_revised(
+        &self,
+        steps: &[(&Step, Option<&Stored>)],
+        is_whole: bool,
+        key: &InstanceKey,
+    ) -> bool {
         let own = steps.iter().find(|(step, _)| match self {
             Self::Value { row, .. } => {
                 step.row.existing() == Some(row)

@@ -105,8 +105,11 @@ impl UserFinder<'_> {
         Ok(())
     }
 
-    /// Whether the plan leaves a stack without resources, which ends the stack and its outputs.
+    /// Whether the plan leaves a stack without resources, and so ends the stack and its outputs.
     async fn empties(&self, stack: &StackId) -> Result<bool, ControlError> {
+        if self.written_record(stack).is_some_and(|doc| doc.outlives_resources()) {
+            return Ok(false);
+        }
         // A row that a retained one uses gains that policy before it leaves.
         let is_retaining = |step: &Step| {
             step.action == Action::Record
