@@ -64,7 +64,7 @@ pub struct FormaCommand {
     #[schema(value_type = Option<Object>)]
     pub places: Option<Json>,
     /// To apply a forma: the bytes of the files that it uploads, in Base64, by their names below their targets' working
-    /// directories. They are used where the server has no such file.
+    /// directories. They are used in place of the server's own files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub uploads: Option<Json>,

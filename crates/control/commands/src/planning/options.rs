@@ -19,7 +19,7 @@ pub struct PlanOptions {
     pub for_guards: PlannedCommand,
     /// The whole source, with the names that its flags give. Without a source it has only those names.
     pub forma: Arc<Forma>,
-    /// The files that came with that source, which stand in for the uploads that this machine lacks.
+    /// The files that came with that source, which are uploaded in place of this machine's.
     pub uploads: BTreeMap<PathBuf, FileContent>,
     /// The way in which that source is applied, if there is one.
     pub mode: Option<Mode>,

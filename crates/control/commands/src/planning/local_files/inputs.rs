@@ -54,9 +54,9 @@ impl LocalFiles<'_> {
             }
             let read = || {
                 let step = &plan.steps[step];
-                // A file on this disk comes first. A data source may just have built it.
+                // The file on this disk comes first only if the step has its checksum, as when a data source has just built it.
                 let received = options.uploads.get(&self.path(&step.target.name, &file.name));
-                let received = received.filter(|_| is_uploaded && !file.location.exists());
+                let received = received.filter(|_| is_uploaded && !self.has_checksum(step, &file, None));
                 let is_input = content.is_some() || self.is_input(plan, step, &file, received);
                 if is_input && is_uploaded && content.is_none() {
                     let known = carried.get(&file.location).or(shown.get(&file.location));
@@ -146,21 +146,23 @@ impl LocalFiles<'_> {
     }
 
     /// Whether the present content of a file is the one to send. It is not if the apply may build the file first, unless the
-    /// step declares that content's checksum. `received` is the content that came with the request, in place of a missing file.
+    /// step declares that content's checksum. `received` is the content that came with the request, in place of the file.
     fn is_input(&self, plan: &Plan, step: &Step, file: &NamedFile, received: Option<&FileContent>) -> bool {
-        let has_checksum = || {
-            let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
-            checksums_beside(&properties, file).iter().any(|(_, text)| match received {
-                Some(content) => Checksums::is_of_content(text, content),
-                None => self.checksums.is_of(text, &file.location),
-            })
-        };
         if received.is_none() && !file.location.exists() {
             // An approved plan may have been shown with it.
             return self.is_uploaded(&step.type_name, file);
         }
         (received.is_some() || self.checksums.is_comparable(&file.location))
-            && (!self.may_be_built(plan, step, file) || has_checksum())
+            && (!self.may_be_built(plan, step, file) || self.has_checksum(step, file, received))
+    }
+
+    /// Whether a step declares the checksum of the `received` content, or without one that of the file on this disk.
+    fn has_checksum(&self, step: &Step, file: &NamedFile, received: Option<&FileContent>) -> bool {
+        let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
+        checksums_beside(&properties, file).iter().any(|(_, text)| match received {
+            Some(content) => Checksums::is_of_content(text, content),
+            None => self.checksums.is_of(text, &file.location),
+        })
     }
 
     /// Whether a step is sure to read an upload that is missing, and that the apply will not build. With no file to send, any

@@ -154,7 +154,7 @@ async fn a_review_uploads_the_submitted_bytes_and_covers_no_other_build() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_review_takes_an_upload_from_the_disk_or_else_from_its_request_and_needs_one() {
+async fn a_review_takes_an_upload_from_its_request_or_else_from_the_disk_and_needs_one() {
     let service = Service::new().await;
     service.succeed("first").await;
     let World { control, admin, .. } = &service.bench.world;
@@ -169,16 +169,16 @@ async fn a_review_takes_an_upload_from_the_disk_or_else_from_its_request_and_nee
         let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
         control.reviews.submit(admin, submission, |_| Json::Null).await
     };
-    for (code, expected) in [("on disk", "on disk"), ("gone", "sent")] {
+    for (code, sent) in [("on disk", None), ("outdated", Some("newer")), ("gone", Some("sent"))] {
         let forma = service.release(code);
         if code == "gone" {
             fs::remove_file(service.archive()).unwrap();
         }
-        let review = submit(forma, Some("sent")).await.unwrap();
+        let review = submit(forma, sent).await.unwrap();
         control.reviews.approve(&approver, &review.id, None, None).await.unwrap();
         let applied = control.reviews.apply(admin, &review.id, &RequestOptions::default()).await.unwrap();
         service.bench.world.succeeds(&applied.operation.unwrap()).await;
-        assert_eq!(service.running_code(), expected);
+        assert_eq!(service.running_code(), sent.unwrap_or(code));
     }
 
     let forma = with(things("api=4 new=1"), "/Resources/1/Properties/source", json!(service.archive()));
