@@ -54,7 +54,7 @@ pub(super) async fn follow(
         return Ok(None);
     }
     if report.operation_id.is_some() {
-        say(format_args!("the apply has failed, and its restore has ended"));
+        say(format_args!("the restore has ended"));
     }
     ui::json::print_text(&(ui::restore::render(&report) + "\n"))?;
     Ok(None)

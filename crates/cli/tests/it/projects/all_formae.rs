@@ -68,10 +68,7 @@ fn outcomes(document: &Value) -> Vec<String> {
 #[test]
 fn the_result_of_a_restored_apply_says_which_stacks_were_undone() {
     let home = estate();
-    run(&home, "apply --all --yes").ok();
-    declare(&home, "db", "6543");
-    declare(&home, "late", &output("db", "value"));
-    fs::create_dir(home.path().join("site/out/late")).expect("created");
+    fs::create_dir_all(home.path().join("site/out/app")).expect("created");
     let said = run(&home, "apply --all --yes --on-failure restore").exits(1);
     let text = said.stdout + &said.stderr;
     let is_undone = |line: &str| line.starts_with("  db ") && line.ends_with("undone after a failure");

@@ -2,8 +2,9 @@
 //! plan that deletes objects whose outputs such a stack has looked up.
 
 use crate::assess::GuardContext;
+use crate::assess::PlannedCommand;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_core_model::{Diagnostic, ErrorCode, OperationKind, Path, Severity};
+use formwork_core_model::{Diagnostic, ErrorCode, OperationKind, Path, Row, Severity};
 use formwork_services::error::ControlError;
 use formwork_services::records::stack_users::{UsingStack, ValueEffect, findings};
 
@@ -33,9 +34,9 @@ pub(super) async fn check(
             }
         };
     for entry in &mut users {
-        // An undo changes the user too, although it does not declare it.
-        let is_planned = |user: &UsingStack| plan.stacks.iter().any(|stack| stack.id == user.id);
-        if entry.effect == ValueEffect::Deleted && entry.user.as_ref().is_some_and(is_planned) {
+        if let (ValueEffect::Deleted, Some(user)) = (entry.effect, &entry.user)
+            && is_undone(context, user).await?
+        {
             entry.effect = ValueEffect::Removed;
         }
         entry.user = entry.user.take().filter(|user| {
@@ -60,4 +61,15 @@ pub(super) async fn check(
     }
     assessment.users = users;
     Ok(())
+}
+
+/// Whether an undo changes a user too, although it does not declare it, or finds it without objects after a failed first apply.
+async fn is_undone(context: &GuardContext<'_>, user: &UsingStack) -> Result<bool, ControlError> {
+    if context.plan.stacks.iter().any(|stack| stack.id == user.id) {
+        return Ok(true);
+    }
+    if !matches!(context.front_end.command(), PlannedCommand::Undo { .. }) {
+        return Ok(false);
+    }
+    Ok(!context.assessor.services.reader.rows(&user.id).await?.iter().any(Row::is_live))
 }
