@@ -31,7 +31,7 @@ pub struct CommandStatus {
     /// Who asked for it.
     pub subject: String,
     /// Its state. An incomplete one, such as a rollback that leaves a resource, has failed. Only its part in one stack can be `Skipped`, `Undone` or `Stopped`.
-    #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled|Skipped)$")]
+    #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled|Skipped|Undone|Stopped)$")]
     pub state: String,
     /// When it began.
     pub start_ts: Time,
