@@ -199,22 +199,25 @@ impl Operations {
     ///
     /// # Errors
     /// The store fails.
-    pub async fn resolve_invocation(
-        &self,
-        principal: &Principal,
+    pub fn resolve_invocation<'a>(
+        &'a self,
+        principal: &'a Principal,
         id: OperationId,
-    ) -> Result<OperationId, ControlError> {
-        let reader = &*self.services.reader;
-        let own = principal.via.report.as_ref().and_then(|report| report.invocation.as_deref());
-        if own == Some(id.as_str()) {
-            for record in reader.open_operations().await?.into_iter().filter_map(|open| open.record.ok()) {
-                let about = Provenance::load(reader, &record.project, &record.id).await?;
-                if record.actor == principal.actor && about.invocation.as_deref() == own {
-                    return Ok(record.id);
+    ) -> BoxFuture<'a, Result<OperationId, ControlError>> {
+        Box::pin(async move {
+            let reader = &*self.services.reader;
+            let own = principal.via.report.as_ref().and_then(|report| report.invocation.as_deref());
+            if own == Some(id.as_str()) {
+                for record in reader.open_operations().await?.into_iter().filter_map(|open| open.record.ok())
+                {
+                    let about = Provenance::load(reader, &record.project, &record.id).await?;
+                    if record.actor == principal.actor && about.invocation.as_deref() == own {
+                        return Ok(record.id);
+                    }
                 }
             }
-        }
-        Ok(id)
+            Ok(id)
+        })
     }
 
     /// The permits to start an operation on each of its stacks, which its review may give. With `are_implied`, the
