@@ -84,7 +84,7 @@ fn prepare(target: &str) -> Result<(), TaskError> {
 }
 
 fn build(target: &str) -> Result<(), TaskError> {
-    eprintln!("building formwork for {target}; this takes about 40 minutes of processor time");
+    eprintln!("building formwork for {target}; this takes about an hour of processor time");
     output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork", "--target", target])
         .map(drop)
 }
