@@ -72,6 +72,11 @@ pub const PUBLIC_TEXTS: &str = "$publicTexts";
 pub const TARGET_ADDRESS: &str = "$address";
 /// In the declaration of an unmanaged object, repeats the warning that declaring it so would replace the object.
 pub const REPLACEMENT: &str = "$replacement";
+/// Lists the values that others have added to an object, and that its properties leave out. Each entry has a `path` and a
+/// `value`. They are drift. An update removes those that it finds in its prior properties.
+pub const ADDED: &str = "$added";
+/// Names the objects that have changed since this one copied values from them, each with the list of those values.
+pub const CHANGED_SOURCES: &str = "$changedSources";
 /// Says that a create took over an object.
 pub const EXISTED: &str = "$existed";
 /// A plugin's record of what a write has replaced. If it is not an object, the plugin cannot put that back.

@@ -82,6 +82,11 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_content_attribute(type_name, entry.fact.clone());
         }
     }
+    for entry in FACTS.moved_by_service.entries() {
+        for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
+            hints.add_moved_by_service(type_name, &entry.fact.attributes);
+        }
+    }
     for entry in FACTS.unseen_data.entries() {
         for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
             hints.add_unseen_data(type_name);
@@ -162,6 +167,24 @@ mod tests {
             assert_eq!(hints.has_unseen_data(provider_type), has_data);
             assert_eq!(hints.has_unseen_data(&resource_type_name("TFAWS", provider_type)), has_data);
         }
+    }
+
+    #[test]
+    fn a_service_moves_the_same_values_in_a_forma_and_in_a_module() {
+        let mut hints = PluginHints::default();
+        add_hints(&mut hints, "hashicorp/aws", "TFAWS");
+        let live = serde_json::json!({
+            "read_capacity": 5, "billing_mode": "PROVISIONED", "global_secondary_index": [{ "name": "a", "read_capacity": 5 }],
+        });
+        for table in ["aws_dynamodb_table".to_owned(), resource_type_name("TFAWS", "aws_dynamodb_table")] {
+            assert!(hints.moves(&table, &Path::of(["read_capacity"])));
+            assert!(!hints.moves(&table, &Path::of(["billing_mode"])));
+            assert_eq!(
+                hints.without_moved(&table, &live),
+                serde_json::json!({ "billing_mode": "PROVISIONED", "global_secondary_index": [{ "name": "a" }] })
+            );
+        }
+        assert_eq!(hints.without_moved("aws_sns_topic", &live), live);
     }
 
     #[test]

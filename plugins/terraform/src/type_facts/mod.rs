@@ -105,6 +105,8 @@ pub(crate) struct TypeFacts {
     pub(crate) lifetimes: Section<Lifetime>,
     /// The computed attributes that stand for content.
     content_attributes: Section<ContentAttribute>,
+    /// The settable attributes that change without anyone's edit. Dots join the names of nested ones. All entries for a type hold.
+    moved_by_service: Section<Attributes>,
     /// The top-level attributes that name a file of which only the content is sent.
     uploads: Section<hints::Upload>,
     /// The types that must be read before a delete if they have stages other than the standard one.

@@ -29,6 +29,7 @@ pub struct PluginHints {
     content_names: Vec<ContentNames>,
     content_attributes: BTreeMap<String, ContentAttribute>,
     uploads: BTreeMap<String, String>,
+    moved_by_service: BTreeMap<String, BTreeSet<String>>,
     extracts: BTreeMap<TypeName, Vec<ExtractHint>>,
     /// By the type of the parts.
     inline_parts: BTreeMap<TypeName, InlineParts>,
@@ -71,6 +72,30 @@ impl PluginHints {
     /// The [attribute that stands for a type's content](Self::add_content_attribute), if it has one.
     pub fn content_attribute(&self, type_name: &str) -> Option<&ContentAttribute> {
         self.content_attributes.get(type_name)
+    }
+
+    /// Records properties that change without anyone's edit, such as an autoscaled count. Dots join the keys of nested ones.
+    /// The name may also be that of an inner object's type.
+    pub fn add_moved_by_service(&mut self, type_name: String, properties: &[String]) {
+        self.moved_by_service.entry(type_name).or_default().extend(properties.iter().cloned());
+    }
+
+    /// Whether [the service moves](Self::add_moved_by_service) the value at a path of a type's objects.
+    pub fn moves(&self, type_name: &str, path: &Path) -> bool {
+        self.moved_properties(type_name).any(|moved| *moved == path.to_string())
+    }
+
+    /// An object's properties without those that [its service moves](Self::add_moved_by_service).
+    pub fn without_moved(&self, type_name: &str, properties: &Json) -> Json {
+        let mut rest = properties.clone();
+        for moved in self.moved_properties(type_name) {
+            remove_nested(&mut rest, moved);
+        }
+        rest
+    }
+
+    fn moved_properties(&self, type_name: &str) -> impl Iterator<Item = &String> {
+        self.moved_by_service.get(type_name).into_iter().flatten()
     }
 
     /// Records the property of a type that names a file of which only the content is sent. Its plugin can therefore be given
@@ -330,6 +355,20 @@ impl PluginHints {
     /// Each namespace that has a [clone setting](Self::add_clone_setting), with that setting.
     pub fn clone_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.clone_settings.iter().map(|(namespace, setting)| (namespace.as_str(), setting.as_str()))
+    }
+}
+
+/// Removes the member at keys that dots join, from every element of the lists on the way.
+fn remove_nested(value: &mut Json, keys: &str) {
+    match (value, keys.split_once('.')) {
+        (Json::Array(items), _) => items.iter_mut().for_each(|item| remove_nested(item, keys)),
+        (Json::Object(members), Some((key, rest))) => {
+            if let Some(member) = members.get_mut(key) {
+                remove_nested(member, rest);
+            }
+        }
+        (Json::Object(members), None) => members.retain(|key, _| key != keys),
+        _ => {}
     }
 }
 
