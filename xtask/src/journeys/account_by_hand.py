@@ -158,3 +158,11 @@ def delete_route(account: Account) -> None:
     ec2 = account.client("ec2")
     [table] = ec2.describe_route_tables(Filters=[{"Name": "tag:Name", "Values": ["shop-routes"]}])["RouteTables"]
     ec2.delete_route(RouteTableId=table["RouteTableId"], DestinationCidrBlock=EVERYWHERE)
+
+
+def open_port(account: Account) -> None:
+    """Opens SSH to everybody, in a group that has a rule of its own."""
+    ec2 = account.client("ec2")
+    [group] = ec2.describe_security_groups(Filters=[{"Name": "group-name", "Values": ["shop-web"]}])["SecurityGroups"]
+    rule = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 22, "IpRanges": [{"CidrIp": EVERYWHERE}]}
+    ec2.authorize_security_group_ingress(GroupId=group["GroupId"], IpPermissions=[rule])

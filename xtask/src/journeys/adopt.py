@@ -1,6 +1,6 @@
 """The journey of docs/how-to/import-resources.md: adopt what exists, patch it at night, and rebuild it elsewhere.
 
-Without emulators it has only PostgreSQL, and a function is deleted in place of the route.
+Without emulators it has only PostgreSQL: a function is deleted in place of the route, and no port is opened.
 """
 
 import contextlib
@@ -126,18 +126,19 @@ class Adoption:
                 self.in_stack(job, stack, "plan", "--detailed-exitcode")
 
     def night(self) -> None:
-        with self.job("At night, patch a limit and delete an object by hand", self.live) as job:
+        with self.job("At night, patch a limit, and delete an object and open a port by hand", self.live) as job:
             job.write("database/limit.pkl", PATCH)
             job.formwork("database", "apply", "limit.pkl", "--mode", "patch", "--yes")
             self.expected = [line.replace("CONNECTION LIMIT 20", "CONNECTION LIMIT 50") for line in self.expected]
             require_same(self.expected, self.live.listing(), "the patch must change the limit, and nothing else")
             if self.live.account:
                 account_by_hand.delete_route(self.live.account)
+                account_by_hand.open_port(self.live.account)
             else:
                 self.live.postgres.psql("shop", "-c", "DROP FUNCTION sales.spent")
 
     def morning(self) -> None:
-        with self.job("In the morning, restore the object and absorb the patch", self.live) as job:
+        with self.job("In the morning, restore the object, close the port and absorb the patch", self.live) as job:
             report = job.formwork("database", "drift", "--detailed-exitcode", codes=(CHANGES,))
             report.shows("shop_app", "20 → 50")
             drift = [(stack["stack"], item) for stack in report.json()["stacks"] for item in stack["resources"]]
@@ -145,7 +146,9 @@ class Adoption:
             require(len(gone) == 1, f"one object must be gone:\n{report.stderr}")
             [(stack, label)] = gone
             self.in_stack(job, stack, "apply", "--yes", f"--force={label}", "--on-drift", "keep", warns=("drift",))
-            require_same(self.expected, self.live.listing(), "the object must be back, and the patch must stay")
+            if self.live.account:
+                self.close_port(job, drift)
+            require_same(self.expected, self.live.listing(), "the object must be back, the port closed, and the patch kept")
 
             job.edit("database/main.pkl", "Owns the shop", "Owns the whole shop")
             self.in_stack(job, "database", "apply", "--yes", code=DRIFTED).shows("shop_app")
@@ -158,6 +161,15 @@ class Adoption:
             self.expected = [line.replace("Owns the shop", "Owns the whole shop") for line in self.expected]
             require_same(self.expected, self.live.listing(), "the patch or the edit is missing")
             job.push("Keep the higher limit")
+
+    def close_port(self, job: Job, drift: list[tuple[str, dict]]) -> None:
+        """Resets the one group whose drift shows the port."""
+        groups = [(stack, item) for stack, item in drift if item["resource_type"] == "TFAWS::Security::Group"]
+        require(len(groups) == 1, f"one security group must have drifted: {groups}")
+        [(stack, group)] = groups
+        ports = [rule["from_port"] for change in group["changes"] if change["path"] == "/ingress" for rule in change["is"]]
+        require(22 in ports, f"the report does not show the port: {group}")
+        self.in_stack(job, stack, "apply", "--yes", f"--force={group['logical_id']}", warns=("drift",))
 
     def rebuild(self) -> None:
         with self.job("Rebuild on empty servers", self.spare) as job:
