@@ -118,6 +118,8 @@ pub struct PlanOverrides {
     pub awaited: Vec<RefTarget>,
     /// Whether its object is updated even if nothing differs.
     pub rewrites: bool,
+    /// The values that the state records in place of those that are sent. With them, it gets a step even if nothing differs.
+    pub recorded: Option<Box<crate::RecordedValues>>,
     /// For a generator, why it draws a new value. It continues a sentence that begins with the label.
     pub draw_reason: Option<Arc<str>>,
     /// For a generator that draws, values like its new ones, by the names of its outputs. Providers plan with them, and no

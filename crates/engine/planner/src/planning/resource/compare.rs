@@ -76,8 +76,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let is_new_login = case.resource().is_target()
             && matches!(decision, ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. })
             && self.draft.only_logs_in_again(case, object, &properties.to_planned());
-        if is_new_login || decision == ChangeDecision::NoOp && (marked.is_some() || case.covers_more(object))
-        {
+        let has_record = marked.is_some() || case.resource().handling.recorded.is_some();
+        if is_new_login || decision == ChangeDecision::NoOp && (has_record || case.covers_more(object)) {
             decision = ChangeDecision::Record;
         }
         // Some objects are written although nothing differs, such as a grant that must cover a new table.

@@ -231,6 +231,7 @@ impl PendingChange<'_> {
         step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
         step.after = Some(self.properties.to_planned());
         step.inputs = Some(self.inputs);
+        step.recorded.clone_from(&case.resource().handling.recorded);
     }
 }
 
