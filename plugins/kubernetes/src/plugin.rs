@@ -13,7 +13,8 @@ use crate::helm::render_context::{CONTENTS, OUTLINE, VALUES};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::{
-    DeclaredObject, Identity, Secrets, Type, adopted_from_helm, observed, shows_helms_fields,
+    ADOPTED, DeclaredObject, Identity, Secrets, Type, adopted_from_helm, note_additions, observed,
+    shows_helms_fields,
 };
 use async_trait::async_trait;
 use formwork_core_model::{ErrorCode, Json, LookupRule, Path, Secret, TypeName};
@@ -380,6 +381,10 @@ impl ResourcePlugin for KubernetesPlugin {
                         }
                     }
                     calls::hide_scaling(&session, &found.live, prior, &mut shown).await?;
+                    if let Some(prior) = prior {
+                        note_additions(of, &found.live, prior, &mut shown);
+                    }
+                    calls::helm::note_changed_sources(&session, &found.live, &mut shown).await?;
                     Some(shown)
                 }
                 // A Job that its TTL has removed has done its work, and counts as unchanged.
@@ -420,7 +425,11 @@ impl ResourcePlugin for KubernetesPlugin {
             let live =
                 calls::update(&session, context, &identity, &request.prior_properties, &mut declared).await;
             let live = live.map_err(|failure| failure.shown(&declared.secrets))?;
-            Ok(self.waits.written(Operation::Update, request.native_id.clone(), &identity, sent, &live))
+            let mut known = sent.clone();
+            if let Some(adopted) = request.prior_properties.get(ADOPTED) {
+                known[ADOPTED] = adopted.clone();
+            }
+            Ok(self.waits.written(Operation::Update, request.native_id.clone(), &identity, &known, &live))
         };
         progress(Operation::Update, updated.await)
     }

@@ -75,7 +75,7 @@ pub const REPLACEMENT: &str = "$replacement";
 /// Lists the values that others have added to an object, and that its properties leave out. Each entry has a `path` and a
 /// `value`. They are drift. An update removes those that it finds in its prior properties.
 pub const ADDED: &str = "$added";
-/// Names the objects that have changed since this one copied values from them, each with the list of those values.
+/// Names the objects that have changed since this one copied values from them, each with `true` for each of those fields.
 pub const CHANGED_SOURCES: &str = "$changedSources";
 /// Says that a create took over an object.
 pub const EXISTED: &str = "$existed";

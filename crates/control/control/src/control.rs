@@ -300,7 +300,7 @@ impl Control {
             job_leases: JobLeases::new(services, store, &instance),
             restored_work: RestoredWork::new(services, store, &authoriser),
             inventory: Inventory::new(services, &formation_views, &health, pipeline),
-            drift_reports: DriftReports::new(services, &planner, pipeline),
+            drift_reports: DriftReports::new(services, &formae, &planner, pipeline),
             forma_graphs: FormaGraphs::new(services, &planner),
             lookups: Lookups::new(services, &formation_views, &planner, pipeline),
             extractor: Extractor::new(services, &authoriser, &formation_views, pipeline),

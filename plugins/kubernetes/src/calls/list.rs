@@ -3,8 +3,9 @@
 use super::{api_of, collection};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
+use crate::helm::generated_values::SECRET_TYPE;
 use crate::kinds::Kind;
-use crate::object::{Identity, Secrets, Type, is_system, items, observed, text};
+use crate::object::{Identity, Secrets, Type, is_system, items, note_additions, observed, text};
 use formwork_core_model::reserved::NATIVE_IDS;
 use formwork_core_model::{Json, NativeId};
 use formwork_plugin::{ListRequest, ListResult};
@@ -56,9 +57,13 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
         if !is_wanted {
             continue;
         }
-        let shown = observed(of, live, None, Secrets::Omit);
+        let mut shown = observed(of, live, None, Secrets::Omit);
+        if wanted.is_some() {
+            note_additions(of, live, &Json::Null, &mut shown);
+        }
         bytes += shown.to_string().len();
-        if bytes <= MAX_PAGE_BYTES {
+        // Only a read compares a release's generated values with the objects that they were copied from.
+        if bytes <= MAX_PAGE_BYTES && (wanted.is_none() || live["type"] != SECRET_TYPE) {
             result.resource_properties.insert(id.clone(), shown);
         }
         result.native_ids.push(id);

@@ -1,6 +1,7 @@
 //! Turns a live object into the properties that the plugin returns for it: the declared fields, and the
 //! outputs. Every call uses the same projection, so that answers can be compared to find drift.
 
+use super::added::ADOPTED;
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};
 use super::fields::{additions, entries, is_leaf, is_of_manifest, is_ours, is_users, merge, union, within};
 use super::namespace_use::is_about_users;
@@ -32,16 +33,21 @@ pub(crate) enum Secrets {
     Show,
 }
 
-/// Set by users: `all` makes the fields that others add drift; the default is `declared`.
+/// Set by users: `all` makes the fields that others add part of the resource, so that plans remove them.
 pub(super) const DRIFT_ANNOTATION: &str = "formwork/drift";
 
 /// [`properties`] for a read. If the object asks for it, they include the fields that other people and tools have
 /// added. The answer to a write never does, so those are drift until they are removed or declared.
 pub(crate) fn observed(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets) -> Json {
-    let with_additions =
+    let owns_all =
         live["metadata"]["annotations"][DRIFT_ANNOTATION] == "all" && entries(live).iter().any(is_ours);
-    let added = if with_additions { additions(live) } else { Json::Null };
+    let added = if owns_all { additions(live) } else { Json::Null };
     answer(of, live, prior, secrets, &Extra { additions: added, helms: Json::Null })
+}
+
+/// An answer with the fields that other people and tools have added.
+pub(super) fn with_additions(of: Type, live: &Json, shown: &Json) -> Json {
+    answer(of, live, Some(shown), Secrets::Omit, &Extra { additions: additions(live), helms: Json::Null })
 }
 
 /// [`properties`] for the adoption of an object of which Helm has stored these manifests. They include the fields of
@@ -102,6 +108,7 @@ pub(crate) fn properties(of: Type, live: &Json, prior: Option<&Json>, secrets: S
 /// Builds the answer: the object's identity, its projected fields, and its outputs.
 fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: &Extra) -> Json {
     let changed_secrets = secret_keys::changed(of, live, prior);
+    let adopted = prior.and_then(|prior| prior.get(ADOPTED)).cloned();
     let prior = prior.filter(|prior| prior["metadata"].is_object()).map(|prior| manifest_of(of, prior));
     // An adoption passes the declaration, which unlike an earlier answer has no outputs.
     let is_adoption =
@@ -140,6 +147,7 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
     }
     shown.extend(outputs(live, secrets).into_iter().map(|(name, value)| (name.to_owned(), value)));
     shown.extend(changed_secrets.map(|changed| (CHANGED_SECRETS.to_owned(), changed)));
+    shown.extend(adopted.map(|adopted| (ADOPTED.to_owned(), adopted)));
     Json::Object(shown)
 }
 

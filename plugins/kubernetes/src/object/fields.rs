@@ -79,11 +79,19 @@ pub(super) fn is_of_manifest(entry: &Json) -> bool {
             || entry["manager"] == "kubectl" && entry["operation"] == "Apply")
 }
 
+/// Whether a manager is an object's controller, because it writes the status. `kubectl` stands for many people.
+fn is_controller(live: &Json, manager: &Json) -> bool {
+    let writes_status =
+        |entry: &Json| entry["manager"] == *manager && !entry["fieldsV1"]["f:status"].is_null();
+    !text(manager).starts_with("kubectl") && entries(live).iter().any(writes_status)
+}
+
 /// The fields that other people and tools have set. Scaling, finalizers and owners are the work of controllers.
 pub(super) fn additions(live: &Json) -> Json {
     let is_others = |entry: &&Json| {
         is_users(entry)
-            && !is_ours(entry)
+            && entry["manager"] != MANAGER
+            && !is_controller(live, &entry["manager"])
             && entry["subresource"].is_null()
             && entry["apiVersion"] == live["apiVersion"]
     };

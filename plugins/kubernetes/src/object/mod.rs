@@ -1,6 +1,7 @@
 //! Kubernetes objects as data: the manifest that is sent for a declaration, and the part of a live object that the
 //! plugin returns. No I/O.
 
+mod added;
 mod answer;
 pub(crate) mod claims;
 mod conditions;
@@ -22,6 +23,7 @@ mod service_account;
 mod system;
 pub(crate) mod unknown_fields;
 
+pub(crate) use added::{ADOPTED, note_additions};
 pub(crate) use answer::{Secrets, adopted_from_helm, declarable, observed, properties, shows_helms_fields};
 pub(crate) use declared::{
     DeclaredObject, MAX_EQUAL_PORTS, TOKEN_ANNOTATION, is_awaited, manifest_of, protocol_of, timeout,

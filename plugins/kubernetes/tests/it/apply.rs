@@ -8,7 +8,7 @@ on_each_version!(
     a_create_takes_over_only_its_own_earlier_attempt,
     an_update_without_a_change_writes_nothing,
     the_answer_has_what_was_declared_as_it_was_spelled,
-    a_change_to_a_declared_field_is_drift_and_an_addition_is_not,
+    a_change_to_a_declared_field_is_reverted_and_an_addition_is_only_reported,
     an_update_removes_what_other_managers_own,
     a_port_keeps_each_of_its_names,
     an_autoscaler_decides_the_count_while_it_exists,
@@ -70,13 +70,19 @@ async fn the_answer_has_what_was_declared_as_it_was_spelled(fixture: &Fixture) {
     );
 }
 
-async fn a_change_to_a_declared_field_is_drift_and_an_addition_is_not(fixture: &Fixture) {
+async fn a_change_to_a_declared_field_is_reverted_and_an_addition_is_only_reported(fixture: &Fixture) {
     let declared =
         fixture.deployment("a", json!({"env": [{"name": "A", "value": ""}, {"name": "B", "value": "1"}]}));
     let mut made = fixture.create(&declared).await;
-    fixture.kubectl("set env deployment/a OTHER=2");
     fixture.kubectl("label deployment/a team=other");
+    fixture.kubectl("rollout restart deployment/a");
     assert_eq!(fixture.read(&made).await, made.answer);
+
+    fixture.kubectl("set env deployment/a OTHER=2");
+    let mut expected = made.answer.clone();
+    let path = json!(["spec", "template", "spec", "containers", 0, "env", 2]);
+    expected["$added"] = json!([{"path": path, "value": {"name": "OTHER", "value": "2"}}]);
+    assert_eq!(fixture.read(&made).await, expected);
 
     fixture.kubectl("set env deployment/a A=set B-");
     fixture.kubectl("scale deployment/a --replicas=1");

@@ -129,7 +129,10 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     shop.write_own(&using_their_value("($value | fromYaml).db.host"));
     apply(&shop, "");
     set_their_value(&shop, "db:\n  host: rotated");
+    let stale = shop.project.run("drift --detailed-exitcode").exits(10);
+    assert_shows(&stale, &["/their-login`, which has changed `data.word`"]);
     apply(&shop, "");
+    shop.project.run("drift --detailed-exitcode").ok();
     assert_eq!(shop.project.get("configmap/web")["data"]["result"], "rotated");
     set_their_value(&shop, "db:\n  host: passing");
     shop.project.run("plan --plan-out old.plan").ok();

@@ -78,18 +78,30 @@ fn a_job_that_its_ttl_removed_runs_again_only_when_it_changes() {
 }
 
 #[test]
-fn what_others_add_is_drift_on_request() {
+fn what_others_add_is_drift_that_only_a_named_force_or_the_annotation_removes() {
     let Some(project) = Project::new(34) else { return };
-    let import = |mode: &str| {
+    let import = |metadata: &str| {
         let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy,
-          metadata: {name: deny, annotations: {formwork/drift: MODE}}, spec: {podSelector: {}, policyTypes: [Ingress]}}";
-        project.import(&policy.replace("MODE", mode), "");
-        project.apply().ok();
+          metadata: {name: deny, METADATA}, spec: {podSelector: {}, policyTypes: [Ingress]}}";
+        project.import(&policy.replace("METADATA", metadata), "");
     };
-    import("declared");
-    project.kubectl(r#"patch networkpolicy deny --type=merge -p {"spec":{"ingress":[{}]},"metadata":{"finalizers":["a.test/b"]}}"#);
+    let open = || {
+        project.kubectl(r#"patch networkpolicy deny --type=merge -p {"spec":{"ingress":[{}]},"metadata":{"finalizers":["a.test/b"]}}"#);
+    };
+    import("labels: {release: a}");
+    project.apply().ok();
+    open();
+    assert_shows(&project.run("drift --detailed-exitcode").exits(10), &["spec/ingress"]);
+    import("labels: {release: b}");
+    project.run("apply --yes --force").ok();
+    project.run("drift --detailed-exitcode").exits(10);
+    assert_shows(&project.run("apply --yes --force=deny").ok(), &["ingress"]);
+    assert_eq!(project.get("networkpolicy/deny")["spec"]["ingress"], Value::Null);
     project.run("drift --detailed-exitcode").ok();
-    import("all");
+
+    open();
+    import("annotations: {formwork/drift: all}");
+    project.apply().ok();
     assert_shows(&project.apply().exits(3), &["ingress"]);
     project.run("apply --yes --force").ok();
     let live = project.get("networkpolicy/deny");

@@ -9,8 +9,10 @@ use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
 use formwork_commands::records::stacks::known_stack;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
 use formwork_commands::template::view::load_formation;
+use formwork_core_model::reserved::CHANGED_SOURCES;
 use formwork_core_model::{
-    Action, ErrorCode, Observation, OperationStatus, ProjectId, Row, RowId, StackId, target_stack,
+    Action, ErrorCode, Observation, OperationStatus, Path, ProjectId, Row, RowId, StackId, Stored,
+    target_stack,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_deploy::observe::drift::computed::computed_changes;
@@ -104,9 +106,25 @@ fn is_unread(resource: &ResourceDrift) -> bool {
     matches!(resource.found, DriftFound::Unreadable(_))
 }
 
+/// The objects that have changed since an observed one copied values from them, as a chart does with `lookup`.
+fn changed_sources(seen: &Observation) -> Vec<ChangedUpstream> {
+    let Observation::Present { properties, .. } = seen else { return Vec::new() };
+    let sources = properties.at(&Path::of([CHANGED_SOURCES])).and_then(Stored::into_plain);
+    let sources: BTreeMap<String, BTreeMap<String, bool>> =
+        serde_json::from_value(sources.unwrap_or_default()).unwrap_or_default();
+    let upstream = |(name, fields): (String, BTreeMap<String, bool>)| ChangedUpstream {
+        name: Some(name),
+        is_formation: false,
+        is_uncertain: false,
+        values: fields.into_keys().collect(),
+    };
+    sources.into_iter().map(upstream).collect()
+}
+
 /// Reads objects from their providers and reports their drift.
 pub struct DriftReports {
     services: Arc<Services>,
+    formae: Arc<Formae>,
     planner: Arc<FormaPlanner>,
     pipeline: Arc<Pipeline>,
 }
@@ -114,10 +132,16 @@ pub struct DriftReports {
 impl DriftReports {
     pub(crate) fn new(
         services: &Arc<Services>,
+        formae: &Arc<Formae>,
         planner: &Arc<FormaPlanner>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
-        Self { services: services.clone(), planner: planner.clone(), pipeline: pipeline.clone() }
+        Self {
+            services: services.clone(),
+            formae: formae.clone(),
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+        }
     }
 
     /// Reads the objects of a stack and reports their drift, by the rule that plans use. Requires permission to
@@ -292,8 +316,10 @@ impl DriftReports {
             && let Some(record) = known_stack(&self.services, project, name).await?.record
         {
             is_unapplied &= !record.doc.is_declared_empty;
-            let changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
+            let mut changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
+            changed.extend(self.formae.unfinished_rotations(caller, project, &rows).await?);
             behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(caller, project)));
+            behind.extend(observed.values().flat_map(changed_sources));
             source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);
         }
         let checked = observed.len();

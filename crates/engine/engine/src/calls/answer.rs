@@ -3,7 +3,7 @@
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
 use formwork_core_model::group::LogLine;
-use formwork_core_model::reserved::LOG;
+use formwork_core_model::reserved::{ADDED, LOG};
 use formwork_core_model::{Digest, ErrorCode, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, depth};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
@@ -166,7 +166,14 @@ impl LiveProperties {
     }
 
     /// Converts the properties to their stored form, in which each secret is a digest.
-    pub(crate) fn concealed(self, secrecy: Secrecy<'_>) -> Stored {
+    pub(crate) fn concealed(mut self, secrecy: Secrecy<'_>) -> Stored {
+        // A plugin is not told where the secrets are, so it takes a value that has replaced one for an addition.
+        if let Some(Json::Array(added)) = self.properties.get_mut(ADDED) {
+            added.retain(|entry| {
+                let path: Path = serde_json::from_value(entry["path"].clone()).unwrap_or_default();
+                !secrecy.places.iter().any(|place| place.contains(&path) || path.contains(place))
+            });
+        }
         conceal(self.properties, &self.digests, secrecy)
     }
 }

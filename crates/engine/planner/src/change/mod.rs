@@ -2,6 +2,7 @@
 //! provider's response and the observed state. Planning, the engine and drift detection all use it.
 
 mod absorb;
+mod added;
 mod additive;
 mod changed_secrets;
 mod content;
@@ -27,6 +28,7 @@ mod unread;
 mod unready;
 
 pub use absorb::unabsorbed;
+pub use added::added_values;
 pub use changed_secrets::{changed_inner_secrets, changed_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
 pub use content::{ContentChange, keep_applied_content};

@@ -8,14 +8,18 @@ use formwork_core_model::{Path, Stored, same};
 
 /// Whether two reads differ in that output, and in nothing else.
 pub(crate) fn differ_only_in_newest(earlier: &Stored, later: &Stored) -> bool {
-    let path = Path::of([NEWEST]);
-    if earlier.at(&path) == later.at(&path) {
+    differ_only_in(&[NEWEST], earlier, later)
+}
+
+/// Whether two reads differ in some of these outputs, and in nothing else.
+pub(super) fn differ_only_in(outputs: &[&str], earlier: &Stored, later: &Stored) -> bool {
+    if outputs.iter().map(|name| Path::of([*name])).all(|path| earlier.at(&path) == later.at(&path)) {
         return false;
     }
     let rest = |read: &Stored| {
         let mut rest = read.comparable();
         if let Some(members) = rest.as_object_mut() {
-            members.retain(|name, _| name != NEWEST);
+            members.retain(|name, _| !outputs.contains(&name.as_str()));
         }
         rest
     };

@@ -7,10 +7,11 @@ use super::compare_hinted::is_same;
 use super::declared::{declared_fingerprint, moved_only_as_declared};
 use super::ignored::IgnoredChanges;
 use super::ignored::co_owned::{differ_only_in_foreign, without_foreign};
-use super::newest::differ_only_in_newest;
+use super::newest::differ_only_in;
 use super::rule::hint;
 use super::view::View;
 use crate::renames_object;
+use formwork_core_model::reserved::{ADDED, CHANGED_SOURCES, NEWEST};
 use formwork_core_model::{Guard, Plan, Schema, Step, Stored, fingerprint};
 
 /// The fingerprint of an observation for a guard. Where the provider plans, it covers only the properties that were sent.
@@ -53,7 +54,7 @@ impl Reread<'_> {
         }
         let pinned = plan.types.get(&step.type_name);
         if actual == baseline
-            || differ_only_in_newest(planned, seen)
+            || differ_only_in(&[NEWEST, ADDED, CHANGED_SOURCES], planned, seen)
             || pinned.is_some_and(|pinned| differ_only_in_foreign(&pinned.schema, sent, planned, seen))
         {
             return false;

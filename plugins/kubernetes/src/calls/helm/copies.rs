@@ -1,18 +1,42 @@
 //! Reads the values that a chart has looked up, and puts them in place of their placeholders.
 
+use super::generated::entries_in;
 use super::identity_of;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::concealed::hiding_command;
-use crate::helm::generated_values::Entry;
 use crate::helm::generated_values::copies::{Copies, Source};
 use crate::helm::generated_values::pattern::Pattern;
 use crate::helm::generated_values::settle::Known;
+use crate::helm::generated_values::{Entry, SECRET_TYPE};
 use crate::helm::render_context::Address;
 use crate::object::is_our_data;
+use formwork_core_model::reserved::CHANGED_SOURCES;
 use formwork_core_model::{Json, sha256_hex};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Adds [`CHANGED_SOURCES`] to the answer about a release's Secret of generated values, if it has outdated copies of objects
+/// outside the release.
+pub(crate) async fn note_changed_sources(
+    session: &Session,
+    live: &Json,
+    shown: &mut Json,
+) -> Result<(), Failure> {
+    if live["type"] != SECRET_TYPE {
+        return Ok(());
+    }
+    let mut entries = entries_in(live);
+    entries.retain(|entry| entry.foreign_sources().next().is_some());
+    let originals = Originals::read(session, &entries).await?;
+    for copies in entries.iter().filter_map(|entry| entry.copies.as_ref()) {
+        for source in originals.changed(copies).filter(|source| copies.foreign.contains(&source.object)) {
+            let (object, field) = source.names();
+            shown[CHANGED_SOURCES][object][field] = true.into();
+        }
+    }
+    Ok(())
+}
 
 /// The live objects that entries copy from.
 pub(super) struct Originals(BTreeMap<Address, Json>);

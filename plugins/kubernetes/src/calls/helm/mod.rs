@@ -13,6 +13,7 @@ mod record;
 mod releases;
 mod renames;
 
+pub(crate) use copies::note_changed_sources;
 pub(crate) use earlier::settle_update;
 pub(crate) use generated::{generated_warning, settle, try_settle};
 pub(crate) use queries::{answer, values};

@@ -160,10 +160,16 @@ pub(super) mod encoded {
 impl Source {
     /// The field, as messages name it.
     pub(crate) fn shown(&self) -> String {
-        let Address { kind, namespace, name, .. } = &self.object;
+        let (object, field) = self.names();
+        format!("`{field}` of {} `{object}`", self.object.kind)
+    }
+
+    /// Its object as `NAMESPACE/NAME`, and its field with dots.
+    pub(crate) fn names(&self) -> (String, String) {
+        let Address { namespace, name, .. } = &self.object;
         let field = self.pointer.trim_start_matches('/').replace('/', ".").replace("~1", "/");
         let object = if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") };
-        format!("`{field}` of {kind} `{object}`")
+        (object, field)
     }
 
     /// Whether a value has the shape that the chart was shown.

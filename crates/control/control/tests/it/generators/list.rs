@@ -23,6 +23,21 @@ async fn it_has_the_rotations_and_the_users_that_one_has_not_reached() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn drift_reports_a_rotation_until_it_has_reached_every_user() {
+    let world = applied(&hourly()).await;
+    let behind = async || {
+        let report = world.control.drift_reports.project(&world.admin, Some(&world.project)).await.unwrap();
+        let stacks = report.stacks.into_iter().filter(formwork_control::StackDrift::has_drifted);
+        stacks.map(|stack| (stack.stack, stack.behind.len())).collect::<Vec<_>>()
+    };
+    fail_update(&world, "far");
+    rotate(&world).await.unwrap();
+    assert_eq!(behind().await, [("a".to_owned(), 1), ("b".to_owned(), 1)]);
+    rotate(&world).await.unwrap();
+    assert_eq!(behind().await, []);
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_user_has_an_older_value_before_the_first_rotation() {
     let (world, _) = world_with_store().await;
     let part = |reference: Json| match wire::read_value(reference, &world.project).unwrap() {

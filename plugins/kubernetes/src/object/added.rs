@@ -1,0 +1,166 @@
+//! Finds the values that other people and tools have added to an object, without the work of controllers.
+//!
+//! They are reported beside the properties, in [`ADDED`], so that they are drift but no plan removes them.
+
+use super::answer::with_additions;
+use super::fields::{Selector, additions, child, is_leaf};
+use super::{Type, items, manifest_of};
+use crate::kinds::EXTRA_FIELDS;
+use formwork_core_model::reserved::ADDED;
+use formwork_core_model::{Json, Path, sha256_hex};
+use serde_json::json;
+
+/// An output with the fingerprints of the additions that an object had when it was adopted. Every answer repeats it.
+pub(crate) const ADOPTED: &str = "$adopted";
+
+/// The keys in a field set that lead to a value which controllers write, as far as the last ones tell.
+const CONTROLLERS_FIELDS: [&str; 3] = ["/f:metadata/f:labels", "/f:metadata/f:annotations", "/f:caBundle"];
+
+/// The top-level fields that are left to a controller by not declaring them at all.
+const FILLED_FIELDS: [&str; 3] = ["/f:data", "/f:binaryData", "/f:secrets"];
+
+/// Adds [`ADDED`] to `shown`, the answer to a read. The read of an adoption adds [`ADOPTED`] instead.
+pub(crate) fn note_additions(of: Type, live: &Json, prior: &Json, shown: &mut Json) {
+    let fields = additions(live);
+    if is_leaf(&fields) {
+        return;
+    }
+    let whole = manifest_of(of, &with_additions(of, live, shown));
+    let mut found = Vec::new();
+    collect(&fields, &whole, &manifest_of(of, shown), &Place::default(), &mut found);
+    found.retain(|addition| !items(&shown[ADOPTED]).contains(&addition.fingerprint));
+    if found.is_empty() {
+        return;
+    }
+    // An adoption passes the declaration, which has no outputs.
+    if prior["metadata"].is_object() && prior["uid"].is_null() {
+        shown[ADOPTED] = found.into_iter().map(|addition| addition.fingerprint).collect();
+        return;
+    }
+    let entry = |Addition { mut path, value, .. }| {
+        if matches!(of, Type::Custom) && !Path::of(["spec"]).contains(&path) {
+            path = Path::of([EXTRA_FIELDS]).join(&path);
+        }
+        json!({ "path": path, "value": value })
+    };
+    shown[ADDED] = found.into_iter().map(entry).collect();
+}
+
+/// A member or a whole item of a list that the resource lacks.
+struct Addition {
+    /// The path at which a declaration would have it. An item follows the declared ones.
+    path: Path,
+    value: Json,
+    /// It does not depend on the positions of items.
+    fingerprint: Json,
+}
+
+/// The place of a value, as a path and as the keys of a field set, each after a slash.
+#[derive(Default)]
+struct Place {
+    path: Path,
+    keys: String,
+}
+
+/// Adds the values that `fields` names and that `whole` has, but `own` lacks.
+fn collect(fields: &Json, whole: &Json, own: &Json, place: &Place, found: &mut Vec<Addition>) {
+    let mut length = items(own).len();
+    for (key, node) in fields.as_object().into_iter().flatten() {
+        let Some(value) = child(whole, key) else { continue };
+        let known = child(own, key);
+        let keys = format!("{}/{key}", place.keys);
+        if CONTROLLERS_FIELDS.iter().any(|ending| keys.ends_with(ending))
+            || known.is_none() && FILLED_FIELDS.contains(&keys.as_str())
+        {
+            continue;
+        }
+        let selector = Selector::parse(key);
+        let path = match &selector {
+            Some(selector) => place.path.index(selector.position(items(own)).unwrap_or(length)),
+            None => place.path.key(key.strip_prefix("f:").unwrap_or(key)),
+        };
+        if known.is_none() && (selector.is_some() || is_leaf(node)) {
+            let fingerprint = sha256_hex(format!("{keys}={value}").as_bytes())[..12].into();
+            found.push(Addition { path, value: value.clone(), fingerprint });
+            length += 1;
+        } else {
+            collect(node, value, known.unwrap_or(&Json::Null), &Place { path, keys }, found);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object::{Secrets, observed};
+
+    fn entry(manager: &str, operation: &str, fields: &Json) -> Json {
+        json!({"manager": manager, "operation": operation, "apiVersion": "a.test/v1", "fieldsV1": fields})
+    }
+
+    /// A custom resource whose `spec.size` is declared, and whose other fields `manager` has set.
+    fn widget(manager: &str, members: &Json, fields: &Json) -> Json {
+        let ours = entry("formwork", "Apply", &json!({"f:spec": {"f:size": {}}}));
+        let mut live = members.clone();
+        live["apiVersion"] = "a.test/v1".into();
+        live["kind"] = "Widget".into();
+        live["metadata"] =
+            json!({"name": "a", "uid": "1", "managedFields": [ours, entry(manager, "Update", fields)]});
+        live["spec"]["size"] = 1.into();
+        live
+    }
+
+    fn declared() -> Json {
+        json!({"apiVersion": "a.test/v1", "kind": "Widget", "metadata": {"name": "a"}, "spec": {"size": 1}})
+    }
+
+    fn read(live: &Json, prior: &Json) -> Json {
+        let mut shown = observed(Type::Custom, live, Some(prior), Secrets::Omit);
+        note_additions(Type::Custom, live, prior, &mut shown);
+        shown
+    }
+
+    fn added(live: &Json) -> Json {
+        let mut written = declared();
+        written["uid"] = "1".into();
+        let shown = read(live, &written);
+        assert_eq!(shown["spec"], written["spec"]);
+        shown[ADDED].clone()
+    }
+
+    #[test]
+    fn a_field_outside_the_spec_is_among_the_extra_fields() {
+        let members = json!({"spec": {"open": true}, "rules": ["*"]});
+        let live = widget("kubectl-edit", &members, &json!({"f:spec": {"f:open": {}}, "f:rules": {}}));
+        assert_eq!(
+            added(&live),
+            json!([{"path": ["spec", "open"], "value": true}, {"path": [EXTRA_FIELDS, "rules"], "value": ["*"]}])
+        );
+    }
+
+    #[test]
+    fn the_fields_of_a_manager_that_writes_the_status_are_no_additions() {
+        let members = json!({"spec": {"open": true}, "status": {"ready": true}});
+        let fields = json!({"f:spec": {"f:open": {}}, "f:status": {"f:ready": {}}});
+        assert_eq!(added(&widget("operator", &members, &fields)), Json::Null);
+        assert_eq!(items(&added(&widget("kubectl-patch", &members, &fields))).len(), 1);
+    }
+
+    #[test]
+    fn an_injected_bundle_and_undeclared_data_are_no_additions() {
+        let members = json!({"spec": {"client": {"caBundle": "YQ=="}}, "data": {"a": "b"}});
+        let fields = json!({"f:spec": {"f:client": {"f:caBundle": {}}}, "f:data": {"f:a": {}}});
+        assert_eq!(added(&widget("injector", &members, &fields)), Json::Null);
+    }
+
+    #[test]
+    fn a_value_from_before_the_adoption_counts_only_once_it_changes() {
+        let with = |port: u16| {
+            widget("kubectl-edit", &json!({"spec": {"port": port}}), &json!({"f:spec": {"f:port": {}}}))
+        };
+        let adopted = read(&with(80), &declared());
+        assert_eq!(adopted[ADDED], Json::Null);
+        assert_eq!(read(&with(80), &adopted), adopted);
+        assert_eq!(read(&with(22), &adopted)[ADDED], json!([{"path": ["spec", "port"], "value": 22}]));
+    }
+}
