@@ -11,7 +11,7 @@ use formwork_platform::{Platform, policy_document, shown_properties};
 use formwork_store_core::AuditRecord;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The origin of a piece of work. Whatever that work starts inherits it, also through built-in tools.
@@ -67,6 +67,8 @@ pub struct Caller {
     pub lineage: Lineage,
     /// The values that tools are sent. They may be credentials: store them only with [`Runtime::seal`].
     pub tool_context: BTreeMap<String, String>,
+    /// The keys, in lower case, that a tool of the running agent or of one that called it takes with `{{context:…}}`.
+    pub taken_context_keys: BTreeSet<String>,
 }
 
 /// Proof that an action was allowed: the audit entry to write with [`Tx::audit`](crate::Tx::audit), in the transaction
@@ -77,7 +79,7 @@ pub struct Permit(pub(crate) AuditRecord);
 impl Caller {
     /// The caller of a request from outside.
     pub fn new(principal: Principal) -> Self {
-        Self { principal, lineage: Lineage::default(), tool_context: BTreeMap::new() }
+        Self { principal, lineage: Lineage::default(), tool_context: BTreeMap::new(), taken_context_keys: BTreeSet::new() }
     }
 
     /// The user, token or key.
@@ -209,13 +211,13 @@ impl Runtime {
         for boundary in &stored.lineage.boundaries {
             narrow(&mut principal, "boundary_policy", Some(boundary));
         }
-        Ok(Caller { principal, lineage: stored.lineage.clone(), tool_context: BTreeMap::new() })
+        Ok(Caller { lineage: stored.lineage.clone(), ..Caller::new(principal) })
     }
 
     /// Reloads a caller's current permissions, confined to a project. The tool context is kept.
     pub async fn refresh(&self, caller: &Caller, project: &ProjectId) -> Result<Caller> {
         let restored = self.restore(&caller.stored(project)).await?;
-        Ok(Caller { tool_context: caller.tool_context.clone(), ..restored })
+        Ok(Caller { principal: restored.principal, lineage: restored.lineage, ..caller.clone() })
     }
 
     /// Loads the object that a request names, or fails with 404 if the credential does not reach its project. No action

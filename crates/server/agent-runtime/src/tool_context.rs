@@ -1,6 +1,7 @@
 //! The tool context: values of the caller that tools are sent as headers.
 
 use crate::{Code, Error, Result};
+use formwork_core_model::setting_names::has_credential_word;
 use formwork_model::{ErrorCode, Json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,10 +41,20 @@ pub fn parse(given: &Json) -> Result<BTreeMap<String, String>> {
     Ok(context)
 }
 
+/// Whether only a session sets a key.
+pub(crate) fn is_reserved(key: &str) -> bool {
+    RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(key))
+}
+
+/// Whether a key goes only to the tools that name it. `taken` has the keys, in lower case, that the agent's tools take
+/// with `{{context:…}}`.
+pub(super) fn is_private(key: &str, taken: &BTreeSet<String>) -> bool {
+    !is_reserved(key) && (has_credential_word(key) || taken.contains(&key.to_lowercase()))
+}
+
 /// Rejects the keys that only a session sets, since tools trust them.
 pub(crate) fn refuse_reserved(given: &Json) -> Result<()> {
-    let is_reserved = |key: &&String| RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(key));
-    match given.as_object().and_then(|members| members.keys().find(is_reserved)) {
+    match given.as_object().and_then(|members| members.keys().find(|key| is_reserved(key))) {
         Some(key) => Err(Error::wire(
             ErrorCode::InvalidToolContextKey,
             format!("The `tool_context` key `{key}` is set by sessions only. Use another name."),

@@ -28,7 +28,7 @@ pub(super) struct Properties {
     model_route_id: Option<String>,
     model: Option<String>,
     max_steps: Option<Whole>,
-    tool_bindings: Vec<ToolBinding>,
+    pub(super) tool_bindings: Vec<ToolBinding>,
     tool_choice: Option<Choice>,
     active_tool_ids: Vec<String>,
     step_rules: Vec<StepRule>,

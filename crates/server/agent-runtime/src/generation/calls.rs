@@ -9,7 +9,7 @@ use crate::guardrails::approvals::expiry;
 use crate::guardrails::{self, Decision, Gate, GuardrailVerdict};
 use crate::models::{ToolCall, ToolSpec, as_text};
 use crate::tools::{Kind, Offer, Scope, Tool};
-use crate::{Code, Error, Result, egress, knowledge};
+use crate::{Code, Error, Result, egress, knowledge, tool_context};
 use formwork_model::{ErrorCode, Json};
 use formwork_platform::records::{iso, new_id};
 use futures_util::future::join_all;
@@ -54,6 +54,25 @@ fn to_call_result(result: Result<Json>) -> CallResult {
 }
 
 impl Run {
+    /// Finds the context keys that the agent's tools take, whether or not they are active, and the steps of its pipelines.
+    pub(super) async fn note_taken_context_keys(&mut self) -> Result<()> {
+        if self.caller.tool_context.keys().all(|key| tool_context::is_reserved(key)) {
+            return Ok(());
+        }
+        for binding in &self.agent.properties().tool_bindings {
+            let tool = if let Some(id) = &binding.tool_id {
+                let Some(record) = self.runtime.find(self.project(), "tool", id).await? else { continue };
+                Tool::from_record(&self.runtime, &record)?
+            } else {
+                Tool::inline(&binding.tool)?
+            };
+            for tool in tool.step_tools(&self.runtime, self.project()).await?.iter().chain([&tool]) {
+                self.caller.taken_context_keys.extend(tool.definition().taken_context_keys());
+            }
+        }
+        Ok(())
+    }
+
     /// Everything that the model can call at some step, and a warning for each tool that it must do without.
     pub(super) async fn offers(&self) -> Result<(Vec<Offer>, Vec<String>)> {
         let runtime = &*self.runtime;

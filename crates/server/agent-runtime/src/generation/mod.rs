@@ -319,11 +319,7 @@ pub async fn resume(
     lineage.policy_ids.sort_unstable();
     lineage.policy_ids.dedup();
     lineage.depth_left = lineage.depth_left.into_iter().chain(caller.lineage.depth_left).min();
-    let caller = Caller {
-        principal: caller.principal.clone(),
-        lineage: lineage.clone(),
-        tool_context: tool_context.clone(),
-    };
+    let caller = Caller { lineage: lineage.clone(), tool_context: tool_context.clone(), ..caller.clone() };
     let agent_id = state.settings.attribution.agent_id.as_deref().unwrap_or_default();
     let record = runtime.get(&generation.project, "agent", agent_id).await?;
     // Continue with the version that started the generation, even if the agent has changed since.

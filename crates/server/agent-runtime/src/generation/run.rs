@@ -112,6 +112,8 @@ impl Run {
 
     /// Alternates between running tool calls and asking the model, until there is an answer, a stop or a pause.
     async fn drive(&mut self) -> Result<End> {
+        // Before the offers, since listing the tools of an MCP server already sends the context.
+        self.note_taken_context_keys().await?;
         let (offers, warnings) = self.offers().await?;
         self.warnings = warnings;
         self.take_submitted(&offers);

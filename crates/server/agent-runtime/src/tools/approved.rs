@@ -5,19 +5,14 @@ use super::{Kind, Tool, builtin};
 use crate::{Code, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, Secret};
 use serde_json::json;
-use std::collections::BTreeSet;
 
 impl Tool {
     /// A keyed digest of where a call goes and what is sent beside its arguments, through all steps of a pipeline.
     /// Headers are left out, so that a credential can be rotated.
     pub(crate) async fn destination(&self, runtime: &Runtime, project: &ProjectId) -> Result<String> {
         let mut digest = [0; 32];
-        let mut open = Vec::<Self>::new();
-        let mut seen = BTreeSet::new();
-        let mut next: Option<Self> = None;
-        // Chain the digest through this tool and every tool that its steps reach. `seen` ends cycles.
-        loop {
-            let tool = next.as_ref().unwrap_or(self).definition();
+        let step_tools = self.step_tools(runtime, project).await?;
+        for tool in std::iter::once(self).chain(&step_tools).map(Self::definition) {
             let steps = &tool.pipeline.steps;
             let calls: Json =
                 steps.iter().map(|step| json!([step.tool_id, step.action, step.input])).collect();
@@ -27,22 +22,8 @@ impl Tool {
                 json!([kind, execute.url, execute.method, tool.mcp.url, tool.preset_parameters, calls]);
             let facts = Secret::new(facts.to_string());
             digest = runtime.key.token(&[b"tool-destination", &digest, facts.expose().as_bytes()]);
-            for step in steps {
-                match &step.tool_id {
-                    None => open.push(Self::inline(&step.tool)?),
-                    Some(id) if seen.insert(id.clone()) => {
-                        if let Some(record) = runtime.find(project, "tool", id).await? {
-                            open.push(Self::from_record(runtime, &record)?);
-                        }
-                    }
-                    Some(_) => {}
-                }
-            }
-            next = open.pop();
-            if next.is_none() {
-                return Ok(formwork_secret::hex(&digest));
-            }
         }
+        Ok(formwork_secret::hex(&digest))
     }
 
     /// Fails unless the destination is still the one that an approval was asked for.

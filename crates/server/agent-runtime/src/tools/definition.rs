@@ -1,10 +1,11 @@
 //! The properties of a tool.
 
-use super::Arguments;
+use super::{Arguments, template};
 use crate::{Error, Result};
 use formwork_model::{Json, Secret};
-use formwork_secret::Wipe;
+use formwork_secret::{Wipe, for_each_text};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// How a tool is run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -85,6 +86,16 @@ impl Definition {
         let read = serde_path_to_error::deserialize(present.expose());
         read.map(Secret::new)
             .map_err(|error| Error::invalid(format!("A tool's `{}` is not valid", error.path())))
+    }
+
+    /// The keys, in lower case, that the tool takes with `{{context:…}}`.
+    pub(crate) fn taken_context_keys(&self) -> BTreeSet<String> {
+        let headers = self.execute.headers.iter().chain(&self.mcp.headers).flat_map(Arguments::values);
+        let mut keys = BTreeSet::new();
+        for value in headers.chain(self.preset_parameters.values()).chain([&self.execute.auth]) {
+            for_each_text(value, &mut |text| keys.extend(template::context_keys(text)));
+        }
+        keys
     }
 
     /// Whether one of the actions of a `builtin` or `mcp` tool may be called.

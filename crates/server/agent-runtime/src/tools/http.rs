@@ -41,7 +41,12 @@ pub(super) async fn request(
         crate::redaction::add_parts(secrets, secret.expose());
         values.secrets.insert(id.to_owned(), secret);
     }
-    let sent_context = context::narrowed(values.context, tool.context_keys.as_deref());
+    let mut sent_context = context::narrowed(values.context, tool.context_keys.as_deref());
+    if tool.context_keys.is_none() {
+        let named = tool.taken_context_keys();
+        let taken = &scope.caller.taken_context_keys;
+        sent_context.retain(|key, _| named.contains(&key.to_lowercase()) || !context::is_private(key, taken));
+    }
     // If the request may carry credentials, an argument must not choose its host.
     let guarded = has_auth || !secrets.is_empty() || !headers.is_empty() || !sent_context.is_empty();
     let url = Url::parse(values.url(url, arguments, guarded)?.expose())

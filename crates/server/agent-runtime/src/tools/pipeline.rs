@@ -2,12 +2,38 @@
 
 use super::definition::Step;
 use super::{Arguments, Scope, Tool};
-use crate::{Code, Error, Result, logic};
-use formwork_model::Json;
+use crate::{Code, Error, Result, Runtime, logic};
+use formwork_model::{Json, ProjectId};
 use serde_json::json;
+use std::collections::BTreeSet;
 
 /// How deep pipelines may call pipelines.
 const DEEPEST: u32 = 5;
+
+impl Tool {
+    /// The tools that a pipeline's steps reach, at any depth. Their order is part of the stored [`Self::destination`].
+    pub(crate) async fn step_tools(&self, runtime: &Runtime, project: &ProjectId) -> Result<Vec<Self>> {
+        let mut reached = Vec::new();
+        let mut open = Vec::new();
+        // Pipelines may form a cycle.
+        let mut seen = BTreeSet::new();
+        loop {
+            for step in &reached.last().unwrap_or(self).definition().pipeline.steps {
+                match &step.tool_id {
+                    None => open.push(Self::inline(&step.tool)?),
+                    Some(id) if seen.insert(id.clone()) => {
+                        if let Some(record) = runtime.find(project, "tool", id).await? {
+                            open.push(Self::from_record(runtime, &record)?);
+                        }
+                    }
+                    Some(_) => {}
+                }
+            }
+            let Some(next) = open.pop() else { return Ok(reached) };
+            reached.push(next);
+        }
+    }
+}
 
 /// Runs the steps in order. Returns the pipeline's `output` mapping, or without one the last step's result.
 pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -> Result<Json> {

@@ -62,6 +62,12 @@ pub(super) fn secret_ids(text: &str) -> Vec<&str> {
         .collect()
 }
 
+/// The context keys that a text names, in lower case.
+pub(super) fn context_keys(text: &str) -> impl Iterator<Item = String> {
+    let key = |part| if let Part::Context(key) = part { Some(key.to_lowercase()) } else { None };
+    parts(text).into_iter().filter_map(key)
+}
+
 /// Encodes a value as one segment of a path, or one side of a query's pair.
 pub(super) fn encode(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()

@@ -15,6 +15,7 @@ mod layers;
 mod models;
 mod providers;
 mod soat;
+mod tool_context;
 mod tools;
 mod usage;
 mod world;

@@ -320,7 +320,8 @@ async fn an_inline_tool_runs_keeps_its_headers_secret_and_needs_the_permission_t
     world.provider.serve("/look", |seen| Reply::json(200, &json!(seen.headers)));
     let execute =
         json!({ "url": format!("{}/look", world.provider.origin()), "headers": { "X-Shop": TOKEN } });
-    let bindings = json!({ "tool_bindings": [{ "tool": { "name": "look", "execute": execute } }] });
+    let tool = json!({ "name": "look", "execute": execute, "context_keys": ["author", "authToken"] });
+    let bindings = json!({ "tool_bindings": [{ "tool": tool }] });
     let agent = world.agent(bindings.clone()).await;
     world.provider.script([Reply::call("look", json!({}))]);
     let context = json!({ "author": "Ada Lovelace", "authToken": "a-users-token" });

@@ -91,6 +91,7 @@ impl World {
 async fn three_kinds_of_action(world: World) {
     let agent = world.agent(json!({})).await;
     let tool = world.tool_at("/t").await;
+    world.send("PATCH", &format!("/tools/{tool}"), json!({ "context_keys": ["Token"] })).await.ok();
     world.provider.script([Reply::text("a poem")]);
     world.provider.serve("/t", |_| Reply::json(200, &json!({ "n": 7 })));
     let node = json!({ "id": "x", "type": "transform", "expression": { "+": [{ "var": "input.n" }, 1] } });
