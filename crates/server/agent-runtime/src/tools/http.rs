@@ -77,7 +77,7 @@ pub(super) async fn request(
     Ok((request, has_auth.then(|| Auth::parse(auth.expose())).transpose()?))
 }
 
-/// Calls an `http` tool. Arguments that the URL does not use go into the body, or the query if the method has no body.
+/// Calls an `http` tool. Arguments that the URL does not use go into the body or the query, and for `DELETE` into both.
 pub(super) async fn call(
     scope: &Scope<'_>,
     tool: &Definition,
@@ -92,20 +92,23 @@ pub(super) async fn call(
     }
     let (mut request, auth) = request(scope, tool, &mut arguments, secrets).await?;
     request.method = method.parse().unwrap_or(Method::POST);
-    let has_body = !matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
-    if has_body && execute.body_mode == Some(BodyMode::Multipart) {
-        let boundary = hex(&random_bytes::<16>());
-        request = request.header("content-type", &format!("multipart/form-data; boundary={boundary}"))?;
-        request.body = multipart::body(&arguments, &boundary)?.into();
-    } else if has_body {
-        request = request.json(&arguments.into());
-    } else if !arguments.is_empty() {
+    let has_query = matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
+    if has_query && !arguments.is_empty() {
         // What the tool's own URL sets, the model cannot set again.
         arguments.retain(|name, _| !request.url.query_pairs().any(|(fixed, _)| fixed == *name));
         let more = template::query(&arguments);
         let parts = [request.url.query().unwrap_or_default(), &more];
         let query = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("&");
         request.url.set_query(Some(&query));
+    }
+    // Some servers reject a `DELETE` with a body, so it has one only if there is something to send.
+    let has_body = !has_query || (request.method == Method::DELETE && !arguments.is_empty());
+    if has_body && execute.body_mode == Some(BodyMode::Multipart) {
+        let boundary = hex(&random_bytes::<16>());
+        request = request.header("content-type", &format!("multipart/form-data; boundary={boundary}"))?;
+        request.body = multipart::body(&arguments, &boundary)?.into();
+    } else if has_body {
+        request = request.json(&arguments.into());
     }
     // The URL as it is declared: the filled one may hold secrets.
     let about =

@@ -60,6 +60,19 @@ async fn an_http_tool_fills_its_own_texts_and_never_the_arguments() {
 }
 
 #[tokio::test]
+async fn a_delete_tool_sends_its_arguments_in_the_body_and_in_the_query() {
+    let world = World::new().await;
+    let url = format!("{}/carts/{{cart}}?shop=1", world.provider.origin());
+    let tool = json!({ "name": "remove", "execute": { "method": "DELETE", "url": url } });
+    let tool = world.create("/tools", tool).await;
+    call(&world, &tool, json!({ "input": { "cart": "c", "items": ["a", "b"], "shop": 2 } })).await.ok();
+    call(&world, &tool, json!({ "input": { "cart": "c" } })).await.ok();
+    let seen = world.provider.requests_to("/carts/c");
+    assert_eq!((&*seen[0].query, &seen[0].body), ("shop=1&items=a&items=b", &json!({ "items": ["a", "b"] })));
+    assert_eq!((&*seen[1].query, &*seen[1].text), ("shop=1", ""));
+}
+
+#[tokio::test]
 async fn an_http_tool_has_limits_and_its_errors_say_what_came_back() {
     let world = World::new().await;
     let tool = echo_tool(&world, "find", json!({})).await;
