@@ -9,7 +9,8 @@ use crate::project;
 use crate::registry;
 use crate::rewrite::{clear, rewrite};
 use crate::types::agent::needs::needed_by_agent;
-use formwork_core_model::{InstanceKey, ProjectId};
+use formwork_core_model::{InstanceKey, Json, Path, ProjectId, Segment};
+use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +44,9 @@ pub(crate) fn delete(
     for dependents in entry.dependents() {
         match dependents.rule {
             DependentRule::Detach => detach_all(tx, key, dependents, object)?,
+            DependentRule::Unbind => {
+                for_each(tx, dependents, object, &mut |tx, _, agent| unbind(tx, key, agent, &object.id))?;
+            }
             // Blocking dependents are left at this point only if `force` overrides them.
             DependentRule::Cascade | DependentRule::Block { .. } => {
                 delete_all(tx, key, dependents, object, force)?;
@@ -97,7 +101,7 @@ pub(crate) fn along(
             let goes = match dependents.rule {
                 DependentRule::Cascade => true,
                 DependentRule::Block { force: can_force, .. } => force && can_force,
-                DependentRule::Detach => false,
+                DependentRule::Detach | DependentRule::Unbind => false,
             };
             if !goes || !needs_own_permission(dependents.type_name) {
                 continue;
@@ -134,7 +138,7 @@ pub(crate) fn reached(
                 continue;
             }
             for dependent in all_of(tx, dependents, &object)? {
-                if matches!(dependents.rule, DependentRule::Detach) {
+                if matches!(dependents.rule, DependentRule::Detach | DependentRule::Unbind) {
                     detached.insert(dependent.id);
                 } else if deleted.insert(dependent.id.clone()) {
                     open.push(dependent);
@@ -377,6 +381,38 @@ fn detach(
     dependent: &StoredObject,
 ) -> Result<(), DomainError> {
     rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
+}
+
+/// Removes a binding of a tool from an agent. The id stays in `active_tool_ids`, since an empty list there would
+/// activate all other tools.
+fn unbind(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    agent: &StoredObject,
+    tool_id: &str,
+) -> Result<(), DomainError> {
+    let opened = Document::from_object(agent)?.open_whole(key, &agent.id)?;
+    let mut properties = opened.properties.into_exposed();
+    let list = Path::of(["tool_bindings"]);
+    let mut kept = Vec::new();
+    if let Some(Json::Array(bindings)) = list.get_mut(&mut properties) {
+        kept.extend((0..bindings.len()).filter(|index| bindings[*index]["tool_id"] != tool_id));
+        bindings.retain(|binding| binding["tool_id"] != tool_id);
+    }
+    // A secret is encrypted for its path, and those of inline tools move up with their bindings.
+    let moved = |path: Path| match path.segments() {
+        [_, Segment::Index(old), rest @ ..] if list.contains(&path) => {
+            let new = kept.iter().position(|index| index == old)?;
+            Some(list.index(new).join(&rest.iter().cloned().collect()))
+        }
+        _ => Some(path),
+    };
+    let secrets = opened.secrets.into_iter().filter_map(moved).collect();
+    let properties = Secret::new(properties);
+    let reseal = |document: &mut Document| {
+        *document = Document::seal(key, &agent.id, &properties, &secrets, document.system.clone());
+    };
+    rewrite(tx, registry::catalog(), key, agent, reseal).map(drop)
 }
 
 /// The query for a page of the dependents that name an object in one field.

@@ -472,7 +472,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Checks that the ids in the properties which the write sets exist, and runs the type's checks against the store.
-    /// Other ids may dangle: a tool can be deleted while an agent refers to it.
+    /// Other ids may dangle: a memory can be deleted while an agent refers to it.
     fn resolve(&self, tx: &mut dyn DomainTx, is_named: impl Fn(&str) -> bool) -> Result<(), DomainError> {
         for reference in self.entry.references(self.properties.expose()) {
             let is_global =

@@ -236,7 +236,8 @@ impl DryRun<'_> {
             match rule {
                 Some(DependentRule::Block { .. }) => blocking.push(referrer),
                 Some(DependentRule::Cascade | DependentRule::Detach) => {}
-                None => others.push(referrer),
+                // A binding still blocks if the agent must call the tool.
+                Some(DependentRule::Unbind) | None => others.push(referrer),
             }
         }
         Ok(if blocking.is_empty() { others } else { blocking })

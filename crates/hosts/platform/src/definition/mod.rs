@@ -63,6 +63,8 @@ pub(crate) enum DependentRule {
     Cascade,
     /// They stay, and the fields that name the object are cleared.
     Detach,
+    /// They are agents, which stay and lose their bindings of the tool.
+    Unbind,
     /// They block it.
     Block {
         code: ErrorCode,

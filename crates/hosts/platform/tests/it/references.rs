@@ -223,7 +223,7 @@ async fn a_dangling_id_does_not_stand_in_the_way_of_other_changes() {
     let world = World::new();
     let (provider, _) = world.agent().await;
     let tool = world.create("tool", json!({ "name": "t" })).await;
-    let declared = json!({ "ai_provider_id": provider, "tool_bindings": [{ "tool_id": tool }] });
+    let declared = json!({ "ai_provider_id": provider, "active_tool_ids": [tool] });
     let agent = world.create("agent", declared).await;
     assert_eq!(world.delete("tool", &tool).await.operation_status, OperationStatus::Success);
     let answer = world.update("agent", &agent, json!({ "name": "renamed" })).await;

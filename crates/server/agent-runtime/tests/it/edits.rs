@@ -35,7 +35,56 @@ async fn an_agent_goes_on_without_what_was_deleted_and_says_so() {
     assert_eq!(world.provider.model_calls()[0].tool_names(), ["kept"]);
     let warnings = &world.get(&format!("/generations/{}", id(&answer, "id"))).await["warnings"];
     assert_eq!(warnings, &answer["warnings"]);
-    assert!([gone, secret, memory].iter().all(|id| warnings.to_string().contains(id)), "{warnings}");
+    assert!([secret, memory].iter().all(|id| warnings.to_string().contains(id)), "{warnings}");
+}
+
+#[tokio::test]
+async fn a_deleted_tool_leaves_no_binding_and_later_inline_tools_keep_their_secrets() {
+    let world = World::new().await;
+    let gone = echo_tool(&world, "gone", json!({})).await;
+    let execute = json!({ "url": format!("{}/look", world.provider.origin()), "headers": { "X-Key": "canary-1" } });
+    let bindings = json!([{ "tool_id": gone }, { "tool": { "name": "look", "execute": execute } }, { "tool_id": gone }]);
+    let agent = world.agent(json!({ "tool_bindings": bindings })).await;
+    delete(&world, "/tools", &gone).await.ok();
+    let shown = world.get(&format!("/agents/{agent}")).await.to_string();
+    assert!(!shown.contains(&gone) && !shown.contains("canary-1"), "{shown}");
+    world.provider.script([Reply::call("look", json!({}))]);
+    world.ask(&agent, "Hello").await.ok();
+    assert_eq!(world.provider.requests_to("/look")[0].header("x-key"), "canary-1");
+}
+
+#[tokio::test]
+async fn deleting_the_only_active_tool_activates_no_other() {
+    let world = World::new().await;
+    let gone = echo_tool(&world, "gone", json!({})).await;
+    let inactive = echo_tool(&world, "inactive", json!({})).await;
+    let agent = json!({ "tool_bindings": bound(&[&gone, &inactive]), "active_tool_ids": [gone] });
+    let agent = world.agent(agent).await;
+    delete(&world, "/tools", &gone).await.ok();
+    world.ask(&agent, "Hello").await.ok();
+    assert!(world.provider.model_calls()[0].tool_names().is_empty());
+}
+
+#[tokio::test]
+async fn a_retained_agent_does_not_block_the_teardown_of_its_tool() {
+    // An agent that the teardown itself retains keeps its tool. One that has left the formation before loses it.
+    for (has_left, bindings) in [(false, 1), (true, 0)] {
+        let world = World::new().await;
+        let tool = json!({ "type": "tool", "properties": { "name": "ask", "type": "client" } });
+        let agent = json!({ "type": "agent", "deletion_policy": "retain", "properties": {
+            "ai_provider_id": world.ai_provider().await, "tool_bindings": [{ "tool_id": { "ref": "T" } }],
+        } });
+        let template = json!({ "resources": { "T": tool, "A": agent } });
+        let formation = world.create("/formations", json!({ "name": "f", "template": template })).await;
+        if has_left {
+            let body = json!({ "template": { "resources": { "T": tool } } });
+            world.send("PUT", &format!("/formations/{formation}"), body).await.ok();
+        }
+        delete(&world, "/formations", &formation).await.ok();
+        let agent = &world.get("/agents").await["data"][0];
+        assert_eq!(agent["tool_bindings"].as_array().map(Vec::len), Some(bindings));
+        assert_eq!(world.get("/tools").await["total"], bindings);
+    }
 }
 
 #[tokio::test]

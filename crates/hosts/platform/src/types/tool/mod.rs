@@ -41,8 +41,8 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// An agent goes on without a tool that is gone, and its generations say so. Ingestion has nobody to tell.
-static DEPENDENTS: [Dependents; 1] = [Dependents {
+/// An agent can go on without a tool, so one that stays does not block the tool's teardown. An ingestion rule cannot.
+static DEPENDENTS: [Dependents; 2] = [Dependents { type_name: "agent", fields: &["tool_bindings.tool_id"], rule: DependentRule::Unbind }, Dependents {
     type_name: "ingestion_rule",
     fields: &["tool_id"],
     rule: DependentRule::Block {
