@@ -89,7 +89,13 @@ fn check_known(properties: Node<'_>, known: &[&str], at: &Path, findings: &mut F
 fn check_known_as(wire: ErrorCode, properties: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
     for (name, _) in properties.members() {
         if !known.contains(&name) {
-            let message = format!("Unknown {at} field '{name}'. Allowed: {}", known.join(", "));
+            let ours = name.replace("memory_store", "memory");
+            let why = if known.contains(&ours.as_str()) {
+                format!(" It is a field of a later SOAT than 0.28: write `{ours}`.")
+            } else {
+                String::new()
+            };
+            let message = format!("Unknown {at} field '{name}'.{why} Allowed: {}", known.join(", "));
             findings.coded(wire, ErrorCode::UnknownKey, at.key(name), message);
         }
     }

@@ -180,7 +180,12 @@ impl Check<'_, '_, '_> {
         let Self { info, declared, .. } = *self;
         let title = info.rules.title();
         let allowed = &info.allowed;
-        let message = format!("Unknown {title} field '{name}'. Allowed: {allowed}");
+        let why = if name == "memory_store_id" {
+            " It is a field of a later SOAT than 0.28: write `memory_id`, with the type `memory_entry`."
+        } else {
+            ""
+        };
+        let message = format!("Unknown {title} field '{name}'.{why} Allowed: {allowed}");
         let mut diagnostic = Diagnostic::error(ErrorCode::UnknownProperty, declared.path.key(name), message)
             .note(format!("allowed: {allowed}"));
         diagnostic.hint = self.suggest.hint(name, info.schema.names());

@@ -133,7 +133,12 @@ impl Checker<'_> {
                 let plain = known.iter().copied().filter(|name| !name.contains("::") && *name != TARGET_TYPE);
                 let list = plain.collect::<Vec<_>>().join(", ");
                 let is_later = LATER_SOAT_TYPES.contains(&name.as_str());
-                let why = if is_later { " It is a type of a later SOAT than 0.28." } else { "" };
+                let why = match name.as_str() {
+                    "memory_store" => " It is a type of a later SOAT than 0.28: write `memory`.",
+                    "memory_rule" => " It is a type of a later SOAT than 0.28: use an agent's `knowledge_config.extraction`.",
+                    _ if is_later => " It is a type of a later SOAT than 0.28.",
+                    _ => "",
+                };
                 let message = format!("Unsupported resource type: {name}.{why} Supported: {list}");
                 let mut error = Diagnostic::error(ErrorCode::UnknownType, path.key("type"), message)
                     .note(format!("supported: {list}"));

@@ -46,7 +46,7 @@ rows! {
     )];
     resource_type_is_of_a_later_soat: "resources: {A: {type: memory_store, properties: {}}}" => [(
         "resources.A.type",
-        "Unsupported resource type: memory_store. It is a type of a later SOAT than 0.28. Supported: agent, \
+        "Unsupported resource type: memory_store. It is a type of a later SOAT than 0.28: write `memory`. Supported: agent, \
          ai_provider, model_route, tool, secret, memory, webhook, channel"
     )];
     properties_are_missing: "resources: {A: {type: agent}}"

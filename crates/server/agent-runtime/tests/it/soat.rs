@@ -213,3 +213,20 @@ async fn stop_conditions_run_in_their_later_spelling() {
     world.provider.script([Reply::call("finish", json!({}))]);
     assert_eq!(world.ask(&agent, "Go").await.ok()["stop_reason"], "stop_condition");
 }
+
+#[tokio::test]
+async fn the_errors_for_a_template_of_a_later_soat_name_our_spelling() {
+    let world = World::new().await;
+    let knowledge = |key: &str, value: Json| json!({ "knowledge_config": { key: value } });
+    for (type_name, properties, ours) in [
+        ("memory_store", json!({ "name": "m" }), "write `memory`."),
+        ("memory_rule", json!({}), "`knowledge_config.extraction`"),
+        ("memory", json!({ "memory_store_id": "m", "content": "c" }), "the type `memory_entry`"),
+        ("agent", knowledge("memory_store_ids", json!(["m"])), "write `memory_ids`"),
+        ("agent", knowledge("write_memory_store_id", json!("m")), "write `write_memory_id`"),
+    ] {
+        let template = json!({ "resources": { "It": { "type": type_name, "properties": properties } } });
+        let found = world.post("/formations/validate", json!({ "template": template })).await.ok();
+        assert!(found["errors"].to_string().contains(ours), "{found}");
+    }
+}

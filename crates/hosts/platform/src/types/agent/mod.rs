@@ -352,4 +352,28 @@ fn check_output_schema(properties: Node<'_>, findings: &mut Findings) {
 fn check_boundary_policy(properties: Node<'_>, findings: &mut Findings) {
     let Some(policy) = properties.member("boundary_policy") else { return };
     policy_document::check(policy, &Path::of(["boundary_policy"]), "", findings);
+    if properties.member("knowledge_config").and_then(|config| config.member("write_memory_id")).is_some() {
+        check_memory_denial(policy, findings);
+    }
+}
+
+/// Rejects a boundary that denies the actions which stop `write_memory` in a later SOAT, while a wildcard lets the agent
+/// write here. Naming the action for entries, with either effect, shows which is meant.
+fn check_memory_denial(policy: Node<'_>, findings: &mut Findings) {
+    let statements = policy.member("statement").map(Node::items).unwrap_or_default();
+    let has = |effect: &str, actions: &[&str]| {
+        let is_listed = |action: Node<'_>| action.text().is_some_and(|action| actions.contains(&action));
+        statements.iter().any(|statement| {
+            statement.member("effect").and_then(Node::text) == Some(effect)
+                && statement.member("action").is_some_and(|list| list.items().into_iter().any(is_listed))
+        })
+    };
+    let wildcards = &["*", "memories:*"];
+    let entry = &["memories:CreateMemoryEntry"];
+    let is_decided = has("Allow", entry) || has("Deny", entry) || has("Deny", wildcards);
+    if has("Deny", &["memories:CreateMemory", "memories:UpdateMemory"]) && has("Allow", wildcards) && !is_decided {
+        let message = "Denying `memories:CreateMemory` or `memories:UpdateMemory` does not stop the agent from writing to its \
+                       memory. Deny `memories:CreateMemoryEntry`, or allow it by name.";
+        findings.error(ErrorCode::InvalidValue, Path::of(["boundary_policy"]), message);
+    }
 }
