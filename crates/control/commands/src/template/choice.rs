@@ -3,6 +3,7 @@
 use super::Formations;
 use super::earlier_parameters::{add_revision_parameters, replaced_by_defaults};
 use super::history::{kept, open_revision, template_of_revision};
+use super::masked_parameters::drop_masks;
 use super::plan::TemplateSource;
 use super::prepare::CheckedTemplate;
 use crate::records::formations::{FormationRecord, FormationStatus, open_template};
@@ -53,6 +54,7 @@ impl Formations {
                     .with_meta(serde_json::json!({ "missingFields": ["template"] })));
             }
         };
+        drop_masks(&checked.template, &*self.services.catalog, &mut supplied)?;
         match (existing, source) {
             (Some(record), TemplateSource::Revision(number)) => {
                 add_revision_parameters(&self.services, record, number, &checked.template, &mut supplied)

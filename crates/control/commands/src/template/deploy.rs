@@ -3,6 +3,7 @@
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
 use super::owner::claim;
+use super::masked_parameters::drop_masks;
 use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
 use super::view::load_formation;
 use super::{Formations, ObservePolicy};
@@ -103,7 +104,8 @@ impl Formations {
             // Choose the versions of providers. There is no stack yet that has recorded any.
             self.pipeline.versions.adopt_to_apply([].into()).await?;
             let mut checked = self.templates.prepare(&request.template).await?;
-            let supplied = supplied(request.parameters.as_ref(), false);
+            let mut supplied = supplied(request.parameters.as_ref(), false);
+            drop_masks(&checked.template, &*self.services.catalog, &mut supplied)?;
             let plan_input = FormationPlanInput {
                 caller,
                 project: &project,

@@ -11,6 +11,7 @@ mod graph;
 mod history;
 mod kept_properties;
 mod masked;
+mod masked_parameters;
 mod owner;
 mod phases;
 mod plan;

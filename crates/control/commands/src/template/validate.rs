@@ -1,5 +1,6 @@
 //! Validates a template without deploying it, and reports all diagnostics at once.
 
+use super::masked_parameters::drop_masks;
 use super::Templates;
 use super::plan::{PLACEHOLDER_ID, UNNAMED};
 use super::prepare::CheckedTemplate;
@@ -111,11 +112,14 @@ impl Templates {
         handlers: Handlers,
     ) -> Result<Validation, ControlError> {
         let (template, mut found) = self.check_sent(&request.template).await;
-        let supplied = supplied(request.parameters.as_ref(), false);
+        let mut supplied = supplied(request.parameters.as_ref(), false);
         if !found.has_errors()
             && request.parameters.is_some()
             && let Some(template) = &template
         {
+            if let Err(error) = drop_masks(template, &*self.services.catalog, &mut supplied) {
+                found.extend(error.diagnostics);
+            }
             found.extend(invalid_parameters(template, &supplied));
             found.extend(missing_parameters(template, &supplied));
             found.extend(unknown_parameters(template, &supplied));

@@ -44,7 +44,8 @@ impl FailedDeploy {
     pub(crate) fn complete(&self, template: &Json, supplied: &mut Supplied) -> Result<(), ControlError> {
         let mut lost = Vec::new();
         for (name, value) in &self.parameters {
-            if supplied.values.contains_key(name) {
+            // A mask that is sent back does not stand in for the secret that the failed deploy was passed.
+            if supplied.values.get(name).is_some_and(|given| given != NO_ECHO || value != NO_ECHO) {
                 continue;
             }
             let declaration = &template["parameters"][name];

@@ -310,3 +310,61 @@ async fn a_quota_is_restated_freely_and_refuses_to_be_about_something_else() {
         "nothing of it was done"
     );
 }
+
+/// A secret whose value is the parameter `Key`, and a memory that is named by `Name`.
+fn with_key(declaration: &Json) -> Json {
+    json!({
+        "parameters": { "Key": declaration, "Name": { "type": "string" } },
+        "resources": {
+            "It": { "type": "secret", "properties": { "name": "s", "value": { "param": "Key" } } },
+            "Kb": { "type": "memory", "properties": { "name": { "param": "Name" } } },
+        },
+    })
+}
+
+#[tokio::test]
+async fn the_mask_of_a_parameter_that_keeps_its_previous_value_counts_as_omitted() {
+    for no_echo in [true, false] {
+        let world = World::new().await;
+        let template = with_key(&json!({ "no_echo": no_echo, "use_previous_value": true }));
+        let parameters = json!({ "Key": "sk-the-real-one", "Name": "kb" });
+        let made = world.post("/formations", json!({ "name": "s", "template": template, "parameters": parameters })).await;
+        let shown = &made.body["resolved_parameters"];
+        assert_eq!(shown["Key"], "***", "{}", made.text);
+        let path = format!("/formations/{}", made.id());
+        // The real value changes nothing afterwards either, so it is still there.
+        for parameters in [shown, &parameters] {
+            let sent = world.send("PUT", &path, Some(&json!({ "parameters": parameters }))).await;
+            assert_eq!(sent.status, 200, "{}", sent.text);
+            assert_eq!(last_events(&world, &made.id()).await, [pair("It", "no-op"), pair("Kb", "no-op")]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_mask_of_any_other_secret_parameter_is_refused() {
+    let with_default = json!({ "no_echo": true, "use_previous_value": true, "default": "sk-default" });
+    for declaration in [json!({ "no_echo": true }), json!({ "type": "string" }), with_default] {
+        let world = World::new().await;
+        let body = |key: &str| json!({ "name": "s", "template": with_key(&declaration), "parameters": { "Key": key, "Name": "kb" } });
+        let created = world.post("/formations", body("***")).await;
+        let formation = world.made("/formations", body("sk-the-real-one")).await;
+        let again = json!({ "parameters": body("***")["parameters"] });
+        let updated = world.send("PUT", &format!("/formations/{formation}"), Some(&again)).await;
+        for reply in [created, updated] {
+            assert_eq!(reply.outcome(), (400, "VALIDATION_FAILED"), "{}", reply.text);
+            assert!(reply.text.contains("Parameter 'Key' is `***`, the mask"), "{}", reply.text);
+        }
+    }
+}
+
+#[tokio::test]
+async fn three_stars_are_a_value_of_a_public_parameter() {
+    let world = World::new().await;
+    let parameters = json!({ "Key": "sk-the-real-one", "Name": "***" });
+    let body = json!({ "name": "s", "template": with_key(&json!({ "no_echo": true })), "parameters": parameters });
+    let formation = world.made("/formations", body).await;
+    let path = format!("/formations/{formation}");
+    assert_eq!(world.send("PUT", &path, Some(&json!({ "parameters": parameters }))).await.status, 200);
+    assert_eq!(world.get("/memories").await.body["data"][0]["name"], "***");
+}
