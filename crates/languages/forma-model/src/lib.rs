@@ -17,6 +17,7 @@
 //! - A *merged* forma holds the formae of several files, its parts, so that they are planned as one.
 //! - A *formula* is a computation on references, which is evaluated once their values are known.
 
+pub mod allow_lists;
 mod annotations;
 pub mod conceal;
 mod dependent;

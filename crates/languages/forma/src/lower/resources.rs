@@ -7,7 +7,8 @@ use super::{ResourceHead, Stop, Walk, children};
 use crate::{Forma, Resource};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::group::may_borrow_target;
-use formwork_core_model::{Path, ReplaceOrder, SourceNode, Span};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, ReplaceOrder, SourceNode, Span};
+use formwork_forma_model::allow_lists::empty_allow_lists;
 use pkl_core::{ClassHandle, Handle, View};
 use std::sync::Arc;
 
@@ -80,6 +81,13 @@ impl Walk<'_, '_, '_> {
         let (members, _) = self.fields(found.value, &plan, at)?;
         let Lowered { value: properties, node: properties_node, defaults } =
             values::object(members, found.span);
+        for list in empty_allow_lists(&found.type_name, &properties) {
+            let message = format!("The `{list}` of `{}` is empty, which would not limit it", found.label);
+            let error = Diagnostic::error(ErrorCode::InvalidValue, Path::root(), message);
+            let hint = "list at least one, or remove what should not be used. To set no limit, omit the list";
+            let place = self.place(found.span);
+            self.push(error.at(place).hint(hint));
+        }
         let mut nodes = vec![("Properties", properties_node)];
         for (key, name) in [("Label", "label"), ("Stack", "stack"), ("Target", "target"), ("Alias", "alias")]
         {
