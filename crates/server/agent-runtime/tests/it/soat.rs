@@ -5,6 +5,7 @@ use crate::knowledge::key_with;
 use crate::world::{Answer, World};
 use axum::body::Body;
 use axum::http::Request;
+use formwork_model::Json;
 use formwork_scripted_provider::Reply;
 use serde_json::json;
 
