@@ -403,11 +403,11 @@ fn unbind(
     let moved = |path: Path| match path.segments() {
         [_, Segment::Index(old), rest @ ..] if list.contains(&path) => {
             let new = kept.iter().position(|index| index == old)?;
-            Some(list.index(new).join(&rest.iter().cloned().collect()))
+            Some(list.index(new).join(&rest.iter().cloned().collect::<Path>()))
         }
         _ => Some(path),
     };
-    let secrets = opened.secrets.into_iter().filter_map(moved).collect();
+    let secrets: BTreeSet<Path> = opened.secrets.into_iter().filter_map(moved).collect();
     let properties = Secret::new(properties);
     let reseal = |document: &mut Document| {
         *document = Document::seal(key, &agent.id, &properties, &secrets, document.system.clone());

@@ -79,7 +79,12 @@ pub struct Permit(pub(crate) AuditRecord);
 impl Caller {
     /// The caller of a request from outside.
     pub fn new(principal: Principal) -> Self {
-        Self { principal, lineage: Lineage::default(), tool_context: BTreeMap::new(), taken_context_keys: BTreeSet::new() }
+        Self {
+            principal,
+            lineage: Lineage::default(),
+            tool_context: BTreeMap::new(),
+            taken_context_keys: BTreeSet::new(),
+        }
     }
 
     /// The user, token or key.

@@ -270,7 +270,10 @@ forma {
 #[test]
 fn an_empty_allow_list_is_not_extracted_since_a_forma_may_not_declare_it() {
     let world = World::new();
-    world.home.write("key.yaml", "resources:\n  Key: { type: api_key, properties: { name: ci, policy_ids: [] } }\n");
+    world.home.write(
+        "key.yaml",
+        "resources:\n  Key: { type: api_key, properties: { name: ci, policy_ids: [] } }\n",
+    );
     world.home.run(&["apply", "key.yaml", "--stack", "keys", "--yes"]).ok();
     world.home.run(&["extract", "out", "--query", "type:api_key"]).ok();
     let code = read(&world, "out/main.pkl");

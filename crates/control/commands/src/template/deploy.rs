@@ -2,8 +2,8 @@
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
-use super::owner::claim;
 use super::masked_parameters::drop_masks;
+use super::owner::claim;
 use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
 use super::view::load_formation;
 use super::{Formations, ObservePolicy};

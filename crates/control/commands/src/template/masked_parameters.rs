@@ -28,8 +28,10 @@ pub(super) fn drop_masks(
         }
         let path = Path::of(["parameters", name]);
         let place = template.source().key_place(&path);
-        let message = format!("Parameter '{name}' is `{NO_ECHO}`, the mask that is shown in place of its value");
-        let hint = "pass the real value. To keep the present one, declare `use_previous_value` and no `default`";
+        let message =
+            format!("Parameter '{name}' is `{NO_ECHO}`, the mask that is shown in place of its value");
+        let hint =
+            "pass the real value. To keep the present one, declare `use_previous_value` and no `default`";
         refused.push(Diagnostic::error(ErrorCode::InvalidValue, path, message).at(place).hint(hint));
     }
     if refused.is_empty() {

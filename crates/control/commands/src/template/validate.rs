@@ -1,7 +1,7 @@
 //! Validates a template without deploying it, and reports all diagnostics at once.
 
-use super::masked_parameters::drop_masks;
 use super::Templates;
+use super::masked_parameters::drop_masks;
 use super::plan::{PLACEHOLDER_ID, UNNAMED};
 use super::prepare::CheckedTemplate;
 use super::project_defaults::inherited_model_warnings;

@@ -413,7 +413,8 @@ fn each_type_says_how_the_engine_may_treat_it() {
 #[test]
 fn a_boundary_that_only_seems_to_stop_writes_to_a_memory_is_refused() {
     let found = |allowed: &[&str], denied: &[&str], knowledge: Json| {
-        let statements = json!([{ "effect": "Allow", "action": allowed }, { "effect": "Deny", "action": denied }]);
+        let statements =
+            json!([{ "effect": "Allow", "action": allowed }, { "effect": "Deny", "action": denied }]);
         let agent = json!({ "boundary_policy": { "statement": statements }, "knowledge_config": knowledge });
         check("agent", &plain(agent))
     };
@@ -422,8 +423,10 @@ fn a_boundary_that_only_seems_to_stop_writes_to_a_memory_is_refused() {
     let entry = "memories:CreateMemoryEntry";
     assert_eq!(
         found(&["*"], &later, writes()),
-        ["p.boundary_policy: Denying `memories:CreateMemory` or `memories:UpdateMemory` does not stop the agent from \
-          writing to its memory. Deny `memories:CreateMemoryEntry`, or allow it by name."]
+        [
+            "p.boundary_policy: Denying `memories:CreateMemory` or `memories:UpdateMemory` does not stop the agent from \
+          writing to its memory. Deny `memories:CreateMemoryEntry`, or allow it by name."
+        ]
     );
     for accepted in [
         found(&["*"], &[later[0], entry], writes()),

@@ -135,7 +135,9 @@ impl Checker<'_> {
                 let is_later = LATER_SOAT_TYPES.contains(&name.as_str());
                 let why = match name.as_str() {
                     "memory_store" => " It is a type of a later SOAT than 0.28: write `memory`.",
-                    "memory_rule" => " It is a type of a later SOAT than 0.28: use an agent's `knowledge_config.extraction`.",
+                    "memory_rule" => {
+                        " It is a type of a later SOAT than 0.28: use an agent's `knowledge_config.extraction`."
+                    }
                     _ if is_later => " It is a type of a later SOAT than 0.28.",
                     _ => "",
                 };

@@ -66,7 +66,8 @@ impl Run {
             } else {
                 Tool::inline(&binding.tool)?
             };
-            for tool in tool.step_tools(&self.runtime, self.project()).await?.iter().chain([&tool]) {
+            let step_tools = tool.step_tools(&self.runtime, self.project()).await?;
+            for tool in step_tools.iter().chain([&tool]) {
                 self.caller.taken_context_keys.extend(tool.definition().taken_context_keys());
             }
         }

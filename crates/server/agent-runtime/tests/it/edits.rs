@@ -42,8 +42,10 @@ async fn an_agent_goes_on_without_what_was_deleted_and_says_so() {
 async fn a_deleted_tool_leaves_no_binding_and_later_inline_tools_keep_their_secrets() {
     let world = World::new().await;
     let gone = echo_tool(&world, "gone", json!({})).await;
-    let execute = json!({ "url": format!("{}/look", world.provider.origin()), "headers": { "X-Key": "canary-1" } });
-    let bindings = json!([{ "tool_id": gone }, { "tool": { "name": "look", "execute": execute } }, { "tool_id": gone }]);
+    let execute =
+        json!({ "url": format!("{}/look", world.provider.origin()), "headers": { "X-Key": "canary-1" } });
+    let bindings =
+        json!([{ "tool_id": gone }, { "tool": { "name": "look", "execute": execute } }, { "tool_id": gone }]);
     let agent = world.agent(json!({ "tool_bindings": bindings })).await;
     delete(&world, "/tools", &gone).await.ok();
     let shown = world.get(&format!("/agents/{agent}")).await.to_string();

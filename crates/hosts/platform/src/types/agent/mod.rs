@@ -371,7 +371,10 @@ fn check_memory_denial(policy: Node<'_>, findings: &mut Findings) {
     let wildcards = &["*", "memories:*"];
     let entry = &["memories:CreateMemoryEntry"];
     let is_decided = has("Allow", entry) || has("Deny", entry) || has("Deny", wildcards);
-    if has("Deny", &["memories:CreateMemory", "memories:UpdateMemory"]) && has("Allow", wildcards) && !is_decided {
+    if has("Deny", &["memories:CreateMemory", "memories:UpdateMemory"])
+        && has("Allow", wildcards)
+        && !is_decided
+    {
         let message = "Denying `memories:CreateMemory` or `memories:UpdateMemory` does not stop the agent from writing to its \
                        memory. Deny `memories:CreateMemoryEntry`, or allow it by name.";
         findings.error(ErrorCode::InvalidValue, Path::of(["boundary_policy"]), message);

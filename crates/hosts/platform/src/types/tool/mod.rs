@@ -42,15 +42,18 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 /// An agent can go on without a tool, so one that stays does not block the tool's teardown. An ingestion rule cannot.
-static DEPENDENTS: [Dependents; 2] = [Dependents { type_name: "agent", fields: &["tool_bindings.tool_id"], rule: DependentRule::Unbind }, Dependents {
-    type_name: "ingestion_rule",
-    fields: &["tool_id"],
-    rule: DependentRule::Block {
-        code: ErrorCode::ToolHasDependents,
-        count: "ingestionRuleCount",
-        force: false,
+static DEPENDENTS: [Dependents; 2] = [
+    Dependents { type_name: "agent", fields: &["tool_bindings.tool_id"], rule: DependentRule::Unbind },
+    Dependents {
+        type_name: "ingestion_rule",
+        fields: &["tool_id"],
+        rule: DependentRule::Block {
+            code: ErrorCode::ToolHasDependents,
+            count: "ingestionRuleCount",
+            force: false,
+        },
     },
-}];
+];
 
 /// The type of a tool, if it is one.
 ///

@@ -328,7 +328,9 @@ async fn the_mask_of_a_parameter_that_keeps_its_previous_value_counts_as_omitted
         let world = World::new().await;
         let template = with_key(&json!({ "no_echo": no_echo, "use_previous_value": true }));
         let parameters = json!({ "Key": "sk-the-real-one", "Name": "kb" });
-        let made = world.post("/formations", json!({ "name": "s", "template": template, "parameters": parameters })).await;
+        let made = world
+            .post("/formations", json!({ "name": "s", "template": template, "parameters": parameters }))
+            .await;
         let shown = &made.body["resolved_parameters"];
         assert_eq!(shown["Key"], "***", "{}", made.text);
         let path = format!("/formations/{}", made.id());
@@ -362,7 +364,8 @@ async fn the_mask_of_any_other_secret_parameter_is_refused() {
 async fn three_stars_are_a_value_of_a_public_parameter() {
     let world = World::new().await;
     let parameters = json!({ "Key": "sk-the-real-one", "Name": "***" });
-    let body = json!({ "name": "s", "template": with_key(&json!({ "no_echo": true })), "parameters": parameters });
+    let body =
+        json!({ "name": "s", "template": with_key(&json!({ "no_echo": true })), "parameters": parameters });
     let formation = world.made("/formations", body).await;
     let path = format!("/formations/{formation}");
     assert_eq!(world.send("PUT", &path, Some(&json!({ "parameters": parameters }))).await.status, 200);
