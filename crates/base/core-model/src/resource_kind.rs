@@ -3,7 +3,7 @@
 use crate::generator::is_generator;
 use crate::group::is_group;
 use crate::target::is_target;
-use crate::{PinnedType, Plan, TypeAbilities, TypeName};
+use crate::{Object, PinnedType, Plan, RowObject, Stored, TypeAbilities, TypeName};
 
 /// The kind of a type's resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +40,14 @@ impl ResourceKind {
         }
     }
 
+    /// The objects that a row of this kind has, by one of its responses: its own, and then those inside it.
+    pub fn objects_in<'a>(self, object: &'a Object, response: &'a Stored) -> Vec<RowObject<'a>> {
+        let mut all = object.objects_in(response);
+        // Any other type may have an ordinary property with the name of a group's list.
+        all.retain(|found| self == Self::Group || !found.is_inner());
+        all
+    }
+
     /// Whether such a resource only passes values on to others, so that its own steps create and destroy nothing.
     pub fn only_passes_values(self) -> bool {
         match self {
@@ -70,6 +78,11 @@ impl Plan {
     /// Whether the resources of one of the plan's types are groups.
     pub fn is_group(&self, type_name: &TypeName) -> bool {
         self.kind_of(type_name) == ResourceKind::Group
+    }
+
+    /// The [objects](ResourceKind::objects_in) of a row of one of the plan's types.
+    pub fn objects_in<'a>(&self, object: &'a Object, response: &'a Stored) -> Vec<RowObject<'a>> {
+        self.kind_of(&object.type_name).objects_in(object, response)
     }
 
     /// Whether one of the plan's types is a data source.

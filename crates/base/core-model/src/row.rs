@@ -144,6 +144,11 @@ pub struct RowObject<'a> {
 }
 
 impl RowObject<'_> {
+    /// Whether it is inside a group.
+    pub fn is_inner(&self) -> bool {
+        !self.address.is_empty()
+    }
+
     /// The path of its attributes in a response.
     pub fn path(&self) -> Path {
         if self.address.is_empty() { Path::root() } else { Path::of([RESOURCES, self.address]) }

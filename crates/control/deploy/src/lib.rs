@@ -52,6 +52,9 @@ pub mod import;
 // Runs the planner, and asks the plugins its questions.
 pub mod consult;
 
+// Gives Terraform roots their declarations, and holds the other rules that only they and modules have.
+pub mod terraform;
+
 // Completes the plan with its secrets and the facts that it was made from.
 pub mod prepare;
 

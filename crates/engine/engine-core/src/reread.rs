@@ -15,6 +15,12 @@ pub(crate) fn may_be_lost(progress: &Progress, step: &Step) -> bool {
     must_reread(progress, step) && !progress.has_written(&step.row)
 }
 
+/// Whether a step updates one object in place after such a replacement, so that it gives back what the object has lost. A
+/// group's run has its own plan for that.
+pub(crate) fn may_repair(progress: &Progress, step: &Step) -> bool {
+    step.action == Action::Update && must_reread(progress, step) && !progress.plan.is_group(&step.type_name)
+}
+
 /// Whether a new read differs from the plan's in a way that no replacement of this operation explains. An object
 /// that may lie in the replaced one can lose any value, and another only the name.
 pub(crate) fn has_drifted(progress: &Progress, step: &Step, reread: Reread<'_>) -> bool {
@@ -22,10 +28,7 @@ pub(crate) fn has_drifted(progress: &Progress, step: &Step, reread: Reread<'_>) 
     if !differs || !must_reread(progress, step) {
         return differs;
     }
-    if step.action != Action::Update
-        || progress.plan.has_recreation(step)
-        || progress.plan.is_group(&step.type_name)
-    {
+    if !may_repair(progress, step) || progress.plan.has_recreation(step) {
         return false;
     }
     let Some((planned, sent)) = step.before.as_ref().zip(reread.sent) else { return true };

@@ -254,8 +254,10 @@ fn slots_of(row: &Row, registry: &Registry) -> BTreeSet<SlotId> {
         None => object.target != TargetRev::default(),
     };
     let objects = row.current.iter().chain(&row.deposed).filter(may_have);
-    // A group's state is saved while it is created, before the row has an object.
-    let running = row.intent.iter().filter(|intent| registry.is_group(&intent.type_name));
+    // A plugin may save its state during a create, before the row has an object.
+    let running = row.intent.iter().filter(|intent| {
+        registry.abilities(&intent.type_name).is_none_or(|abilities| abilities.keeps_private())
+    });
     let running = running.filter_map(|intent| Some(slot_of(&intent.type_name, intent.native_id.as_ref()?)));
     objects.map(|object| slot_of(&object.type_name, &object.native_id)).chain(running).collect()
 }

@@ -229,7 +229,8 @@ impl Registry {
 
     /// Whether a server can confine the calls at a namespace's targets as it does code that was sent.
     pub fn can_confine(&self, namespace: &str) -> bool {
-        self.plugin_of_namespace(namespace).is_some_and(|plugin| crate::targets::is_confinable(&*plugin))
+        self.plugin_of_namespace(namespace)
+            .is_some_and(|plugin| crate::terraform::config::is_confinable(&*plugin))
     }
 
     /// Waits until a type has a plugin, or the timeout elapses.

@@ -3,17 +3,15 @@
 //!
 //! A credential is renewed by reading the data source that supplied it again.
 
-use crate::concurrency::Requester;
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
-use crate::versions::VersionChoice;
-use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, is_module_call};
+use crate::terraform::config as terraform;
+use formwork_core_model::group::{EDIT, PARCEL, REQUESTED};
 use formwork_core_model::reserved::{
-    CODE, CONFINED, DECLARED, EPHEMERAL, LEAVES_OBJECTS, PARALLELISM, PLANNING, PROVIDERS, REQUEST, TARGET,
-    UNDO,
+    CODE, CONFINED, DECLARED, EPHEMERAL, LEAVES_OBJECTS, PLANNING, TARGET, UNDO,
 };
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
@@ -164,11 +162,6 @@ pub(crate) struct Config {
     pub(crate) is_confined: bool,
 }
 
-/// Whether a plugin runs Terraform's providers or modules, which a server can confine as it does sent code.
-pub(crate) fn is_confinable(plugin: &dyn ResourcePlugin) -> bool {
-    plugin.provider_version().is_some() || plugin.types().iter().any(|served| is_module_call(&served.name))
-}
-
 impl Config {
     /// The configuration among a target's properties.
     pub(crate) fn new(name: &TargetName, mut properties: Json, secrets: SecretSlots) -> Self {
@@ -189,19 +182,7 @@ impl Config {
         for secret in self.secrets.values() {
             plugin.conceal(secret);
         }
-        let runs_modules = || plugin.types().iter().any(|served| is_module_call(&served.name));
-        // A module call may be on a provider's own target. It gets that in the form of a target with several providers.
-        let mut config = if !self.namespace.eq_ignore_ascii_case(plugin.namespace()) && runs_modules() {
-            let target = serde_json::json!({ "Namespace": &*self.namespace, "Config": self.value.expose() });
-            let targets = if self.namespace.is_empty() {
-                serde_json::json!({})
-            } else {
-                serde_json::json!({ "": target })
-            };
-            serde_json::json!({ "Targets": targets })
-        } else {
-            self.value.expose().clone()
-        };
+        let mut config = terraform::in_form_of(plugin, &self.namespace, self.value.expose());
         if let Some(members) = config.as_object_mut() {
             // Only the engine may set these, and no declaration.
             members.retain(|name, _| {
@@ -211,30 +192,12 @@ impl Config {
                     && name != UNDO
             });
         }
-        if self.is_confined && is_confinable(plugin) {
+        if self.is_confined && terraform::is_confinable(plugin) {
             let mut members = config.as_object().cloned().unwrap_or_default();
             members.insert(CONFINED.to_owned(), self.name.as_str().into());
             config = members.into();
         }
-        // A module's run makes calls of its own, so it is told the request, its `--parallelism` and its provider
-        // versions.
-        if config["Targets"].is_object() && runs_modules() {
-            let requester = Requester::current();
-            config[REQUEST] = requester.id().into();
-            config[TARGET] = self.name.as_str().into();
-            config[PLANNING] = requester.planning().into();
-            let ephemeral = requester.ephemeral_values(self.name.as_str());
-            if !ephemeral.is_empty() {
-                config[EPHEMERAL] = serde_json::json!(ephemeral);
-            }
-            if let Some(calls) = requester.parallelism() {
-                config[PARALLELISM] = calls.get().into();
-            }
-            let versions = VersionChoice::current().versions();
-            if !versions.is_empty() {
-                config[PROVIDERS] = serde_json::json!(versions);
-            }
-        }
+        terraform::add_request(plugin, self.name.as_str(), &mut config);
         Secret::new(config)
     }
 }

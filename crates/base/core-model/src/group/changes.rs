@@ -128,6 +128,11 @@ impl<'a> ObjectChange<'a> {
         !self.address.is_empty()
     }
 
+    /// The path of its attributes in a response.
+    pub fn path(&self) -> Path {
+        if self.is_inner() { Path::of([RESOURCES, self.address]) } else { Path::root() }
+    }
+
     /// The object's name for users: `LABEL` or `LABEL/ADDRESS`.
     pub fn name(&self, step: &Step) -> String {
         if self.is_inner() { format!("{}/{}", step.label, self.address) } else { step.label.to_string() }

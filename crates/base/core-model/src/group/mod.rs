@@ -3,29 +3,26 @@
 //! A type declares that with [`TypeAbilities::groups_objects`]. A group's objects are the members of its property
 //! [`RESOURCES`], by address. Its plugin plans and changes them, and [`GroupChanges`] has what a step does to each.
 
-mod call;
 mod changes;
-mod code;
-mod ephemeral;
-mod log;
 mod partial;
 mod released;
+mod terraform;
 #[cfg(test)]
 mod tests;
 
-pub use call::{
-    CallView, EPHEMERAL_INPUTS, LINKED_STATES, PARTLY_APPLIED, is_root_variable, variable_file_order,
-};
 pub use changes::{
     ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, inner_addresses,
     is_declaration, is_inner_change, is_unplanned,
 };
-pub use code::{CodeChange, CodePart, CodeSummary, LINE_DIGEST_LENGTH};
-pub use ephemeral::EphemeralValues;
-pub use log::{LogKind, LogLine};
 pub use partial::{keep_unselected, mark_partial};
 pub(crate) use released::pinned_abilities;
 pub use released::{is_module_call, may_borrow_target, module_call_type, secret_marks_property};
+pub use terraform::call::{
+    CallView, EPHEMERAL_INPUTS, LINKED_STATES, PARTLY_APPLIED, is_root, is_root_variable, variable_file_order,
+};
+pub use terraform::code::{CodeChange, CodePart, CodeSummary, LINE_DIGEST_LENGTH};
+pub use terraform::ephemeral::EphemeralValues;
+pub use terraform::log::{LogKind, LogLine};
 
 // The part of the contract with plugins that is read outside a step's patch.
 pub use formwork_model::module_call::{

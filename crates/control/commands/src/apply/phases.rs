@@ -15,8 +15,8 @@ use crate::planning::generators::due::RotationChoice;
 use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::stored_credentials::with_stored_credentials;
-use crate::planning::stored_variables::StoredVariables;
 use crate::planning::targets::{TargetReplacements, mark, still_replaced, target_replacements};
+use crate::planning::terraform::stored_variables::StoredVariables;
 use crate::planning::validate::{self, check_valid};
 use crate::planning::{FormaPlanInput, FormaPlanner, forced, object_requests, secret_settings, selection};
 use crate::records::effects::{PolicyEdits, cover_policies};
@@ -385,7 +385,7 @@ impl ApplyPlanner {
         warnings.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(earlier_versions(&self.services, project, &stacks).await?);
         warnings.extend(paused::warnings(&request.forma, &stacks));
-        warnings.extend(crate::planning::declared_roots::policy_warnings(&request.forma, &stacks));
+        warnings.extend(crate::planning::terraform::declared_roots::policy_warnings(&request.forma, &stacks));
         if request.mode == Mode::Patch {
             warnings.extend(patch_marks::policy_warnings(&self.services, &stacks, plan).await?);
         }

@@ -4,7 +4,7 @@
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
 use super::ApplyForma;
-use formwork_core_model::group::{CallView, RESOURCES, destroyed_objects, inner_addresses, is_module_call};
+use formwork_core_model::group::{RESOURCES, destroyed_objects, inner_addresses, is_root};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, OMITTED_SECRETS, ObjectAction,
     Observation, Path, Plan, Planned, PlannedLeaf, Ref, RefPath, RefTarget, ResourceKind, Row, RowId, RowRef,
@@ -109,15 +109,14 @@ impl<'a> SnapshotBuilder<'a> {
         let sent = steps.iter().rev().find_map(|step| step.after.as_ref());
         let references = steps.iter().flat_map(|step| &step.references);
         let current = row.and_then(|row| row.current.as_ref());
-        let has_workspace = match sent {
-            Some(sent) => CallView::new(sent).is_root(),
-            None => current.is_some_and(|object| CallView::new(&object.sent).is_root()),
-        };
         let mut resource = PlannedResource {
             stack: stack.map(|stack| stack.key.name.to_string()).unwrap_or_default(),
             label: main.label.to_string(),
             type_name: main.type_name.to_string(),
-            is_root: is_module_call(&main.type_name) && has_workspace,
+            is_root: match sent {
+                Some(sent) => is_root(&main.type_name, sent),
+                None => current.is_some_and(|object| is_root(&main.type_name, &object.sent)),
+            },
             target: main.target.name.to_string(),
             sent: sent.map(with_placeholders).unwrap_or_default(),
             references: references.filter_map(|row| self.steps.get_index_of(row)).collect(),

@@ -6,7 +6,7 @@ use crate::planning::validate::{check_no_repetition, check_valid};
 use formwork_access::authorise;
 use formwork_core_model::{ErrorCode, Mode, OnFailure, ProjectId, target_stack};
 use formwork_deploy::authorise::Purpose;
-use formwork_deploy::consult::root_validation::RootValidation;
+use formwork_deploy::terraform::validation::RootValidation;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

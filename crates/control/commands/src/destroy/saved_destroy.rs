@@ -4,7 +4,7 @@
 
 use super::{DestroyForma, DestroySelector};
 use crate::records::stacks::origin::Origin;
-use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{Action, Json, Plan, ProjectId, Step};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::versions::SavedVersions;
@@ -50,7 +50,9 @@ impl SavedDestroy {
 pub fn declared_roots(request: &DestroyForma, plan: &Plan) -> Vec<Json> {
     let Some(forma) = request.what.forma() else { return Vec::new() };
     let mut roots = Vec::new();
-    for resource in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+    for resource in
+        forma.resources.iter().filter(|resource| is_root(&resource.type_name, &resource.properties))
+    {
         let call = CallView::new(&resource.properties);
         let stack = stack_id(&plan.project, &resource.stack);
         let deletes_it = |step: &Step| {
@@ -59,7 +61,7 @@ pub fn declared_roots(request: &DestroyForma, plan: &Plan) -> Vec<Json> {
                 && step.type_name == resource.type_name
                 && step.label == resource.label
         };
-        if call.is_root() && plan.steps.iter().any(deletes_it) {
+        if plan.steps.iter().any(deletes_it) {
             roots.push(serde_json::json!({ "source": call.source(), "checksum": call.checksum() }));
         }
     }

@@ -29,7 +29,6 @@ impl<'a> InnerReplacements<'a> {
         let mut updates = Vec::new();
         for step in &plan.steps {
             if replaced_in_group(step).next().is_some()
-                && plan.is_group(&step.type_name)
                 && let Some(row) = input.rows.iter().find(|row| Some(&row.id) == step.row.existing())
                 && let Some(object) = &row.current
             {

@@ -15,6 +15,13 @@ pub(crate) fn address(resource: &Resource) -> Address<'_> {
     Address { stack: &resource.stack, type_name: resource.type_name.as_str(), label: resource.label.as_str() }
 }
 
+/// The indices of a forma's calls among its resources, and their addresses.
+pub(super) fn declared_calls(forma: &Forma) -> (Vec<usize>, Vec<Address<'_>>) {
+    let all = forma.resources.iter().enumerate();
+    let calls = all.filter(|(_, resource)| is_group(&resource.type_name, TypeAbilities::default()));
+    calls.map(|(at, call)| (at, address(call))).unzip()
+}
+
 /// The index of the declared call that a name begins with, and the address that follows; `None` for any other name.
 ///
 /// # Errors
@@ -28,9 +35,7 @@ pub(crate) fn in_call(
     if !name.contains('/') || is_named(name, &all) {
         return Ok(None);
     }
-    let is_call = |at: &usize| is_group(&forma.resources[*at].type_name, TypeAbilities::default());
-    let calls: Vec<usize> = (0..all.len()).filter(is_call).collect();
-    let addresses: Vec<Address<'_>> = calls.iter().map(|at| all[*at]).collect();
+    let (calls, addresses) = declared_calls(forma);
     let found = split(name, &addresses, &format!("in the forma (`{flag}`)"))?;
     Ok(found.map(|(at, address)| (calls[at], address)))
 }

@@ -1,9 +1,7 @@
 //! Reads the names of `--only`: a resource, all instances of a repeated one, or objects of a call.
 
-use super::object_requests::{address, in_call};
+use super::object_requests::{address, declared_calls, in_call};
 use crate::records::address::{Address, find, is_named};
-use formwork_core_model::TypeAbilities;
-use formwork_core_model::group::is_group;
 use formwork_forma_model::Forma;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -53,9 +51,7 @@ pub(crate) fn objects_named(
     if let Some(found) = in_call(forma, name, flag)? {
         return Ok(Some(found));
     }
-    let all = forma.resources.iter().enumerate();
-    let calls = all.filter(|(_, resource)| is_group(&resource.type_name, TypeAbilities::default()));
-    let (indices, calls): (Vec<_>, Vec<_>) = calls.map(|(at, call)| (at, address(call))).unzip();
+    let (indices, calls) = declared_calls(forma);
     Ok(as_in_terraform(name, &calls).map(|(at, inner)| (indices[at], inner)))
 }
 

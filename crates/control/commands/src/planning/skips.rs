@@ -6,7 +6,7 @@ use super::only::objects_named;
 use super::selection::partial_plan;
 use super::{FormaPlanInput, FormaPlanner};
 use crate::records::address::{Address, find, is_named};
-use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::group::is_root;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Observation, Path, ResourceDesired, Row, RowId, Stored, is_target_stack,
 };
@@ -103,7 +103,7 @@ impl FormaPlanner {
     /// Skips the drifted rows that need no change otherwise. `forced` has the paths of the declarations that `--force` names.
     ///
     /// A row that the plan needs gets its observation back, and its drift stops the plan as usual, unless it is a call that
-    /// can [leave out](super::kept_objects) its drifted objects. Returns the warnings about such objects.
+    /// can [leave out](super::terraform::kept_objects) its drifted objects. Returns the warnings about such objects.
     pub(super) async fn keep_drift(
         &self,
         caller: &AuthorisedCaller,
@@ -149,12 +149,10 @@ impl FormaPlanner {
         for stack in &input.desired.stacks {
             for (resource, at) in stack.resources.iter().zip(&mut matched) {
                 let Some(row) = at.map(|at| &input.rows[at]) else { continue };
-                // A root can have changes without an edit, which only its plan shows.
-                let is_root =
-                    is_module_call(&resource.type_name) && CallView::new(&resource.properties).is_root();
                 // The differences after an unfinished call may be Formwork's own, and an import needs the read.
                 let may_keep = !forced.contains(&resource.path)
-                    && !is_root
+                    // A root can have changes without an edit, which only its plan shows.
+                    && !is_root(&resource.type_name, &resource.properties)
                     && row.intent.is_none()
                     && !row.is_unready()
                     && resource.import.is_none();

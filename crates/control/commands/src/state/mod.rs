@@ -257,7 +257,7 @@ impl State {
                 let mut entries = Vec::with_capacity(rows.len());
                 for listed in &mut rows {
                     let mut shown = entry(listed);
-                    if self.services.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
+                    if may_plan(&shown.stack) {
                         // A list must not fail for one call, whose status then shows that its objects may be out of date.
                         let _ = self.add_objects_of_failed_run(principal, &project, listed).await;
                         shown.objects = objects_of(&listed.1, &self.services.catalog);

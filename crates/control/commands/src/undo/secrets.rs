@@ -5,7 +5,7 @@ use super::Undoer;
 use super::change::{Change, Changes, Reason, StayCause, UndoAction};
 use super::composed::is_composed;
 use crate::planning::generators::keep_settings;
-use formwork_core_model::group::{is_module_call, is_root_variable};
+use formwork_core_model::group::{is_root, is_root_variable};
 use formwork_core_model::{
     Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Path, Planned, PlannedLeaf, ResourceDesired,
     Row, Secret, Segment, Stored, StoredLeaf, TargetRev, digest_of, omitted_secrets, with_value,
@@ -94,7 +94,7 @@ impl Undoer<'_> {
         if present_digest(change, path, key) == Some(digest) {
             return None;
         }
-        if is_module_call(&then.type_name) && is_root_variable(path) {
+        if is_root(&then.type_name, &object.sent) && is_root_variable(path) {
             return Some("a root's earlier variables are not stored");
         }
         // In a list, the secret at the same position may belong to another element.

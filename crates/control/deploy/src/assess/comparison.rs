@@ -7,11 +7,11 @@
 
 use crate::approval::{Generations, NewResources, RootObjects};
 use crate::assess::GuardContext;
-use crate::assess::code_edits::CodeEdits;
 use crate::shared::outdated::ObjectFingerprints;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
+use crate::terraform::code_edits::CodeEdits;
 use formwork_core_model::group::{
     GroupChanges, InnerAction, OUTPUTS, inner_path, is_declaration, is_inner_change,
 };

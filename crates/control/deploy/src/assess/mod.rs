@@ -4,7 +4,6 @@
 //! previewed or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.
 
 pub mod assessment;
-mod code_edits;
 pub mod comparison;
 mod dry_run;
 pub(crate) mod emergency;

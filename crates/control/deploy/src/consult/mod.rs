@@ -5,16 +5,12 @@
 //! A provider's answer is an opinion. Reading a row's object may be deferred until a round shows that the plan
 //! needs it.
 
-mod declared_roots;
 pub mod limits;
 mod lossy;
 pub(crate) mod provider_checks;
 pub(crate) mod provider_validation;
 pub mod refresh;
-pub mod root_validation;
 pub(crate) mod shown_reads;
-
-pub use declared_roots::is_root_of;
 
 use crate::authorise::AuthorisedCaller;
 use crate::authorise::host::HostChecker;

@@ -238,7 +238,7 @@ impl MessageRedactor {
 }
 
 /// Redacts and truncates a handler's message.
-pub(super) fn display_message(text: &str, redactor: &MessageRedactor) -> String {
+pub(crate) fn display_message(text: &str, redactor: &MessageRedactor) -> String {
     let redacted = redactor.parts.redact(&redactor.whole.redact(text));
     match redacted.char_indices().nth(MAX_MESSAGE_CHARS) {
         Some((cut, _)) => format!("{}…", &redacted[..cut]),

@@ -1,8 +1,9 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout, stored_code};
+use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout};
 use crate::observe::drift::{ResourceDrift, unabsorbed_drift};
 use crate::prepare::PreparedPlan;
+use crate::terraform::steps::note_on_edited_code;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, Catalog as _, Cause, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId, Observation,
@@ -237,7 +238,7 @@ fn changes_of(services: &Services, basis: &PlanWithState<'_>) -> Vec<PlanChange>
                 if step.is_target() {
                     details.warnings.extend(checkout::note(step));
                 } else {
-                    details.warnings.push(stored_code::note(step));
+                    details.warnings.push(note_on_edited_code(step));
                 }
             }
         }

@@ -10,7 +10,7 @@ use super::relocations::Relocations;
 use super::scopes::ACTOR;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
-use formwork_core_model::group::is_module_call;
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Mode, Observation, Plan, ProjectId, Row, RowId,
     Segment, StackId, Step, TargetAddress, TypeName, is_target_stack,
@@ -516,7 +516,7 @@ fn only_borrower<'a>(endpoints: Endpoints<'a>, name: &str) -> Option<&'a TypeNam
     let resources = endpoints.desired.stacks.iter().flat_map(|stack| &stack.resources);
     let mut declared =
         resources.filter(|resource| resource.target.as_ref().is_some_and(|target| target.as_str() == name));
-    let is_alone = is_module_call(type_name)
+    let is_alone = may_borrow_target(type_name)
         && stored().all(|row| row.type_name == *type_name && row.current.is_some())
         && declared.all(|resource| resource.type_name == *type_name);
     is_alone.then_some(type_name)

@@ -6,7 +6,7 @@ use crate::types::generator_type::{self, GeneratorRules};
 use crate::types::target_type::TargetRules;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Catalog, ConfigShape, PluginHints, ResourceKind, Row, TARGET_TYPE, TypeName, TypeRules,
+    Catalog, ConfigShape, Object, PluginHints, ResourceKind, Row, RowObject, TARGET_TYPE, TypeName, TypeRules,
 };
 use formwork_engine::versions::{Provider, VersionChoice};
 use formwork_forma_model::Schemas;
@@ -154,6 +154,13 @@ impl TypeCatalog {
     /// Whether a type is served outside of this process: by a handler or a plugin.
     pub fn is_outside(&self, name: &TypeName) -> bool {
         self.platform.get(name).is_none() && self.outside(name).is_some()
+    }
+
+    /// The objects inside a row's own, as they were last applied.
+    pub fn inner_objects<'a>(&self, object: &'a Object) -> Vec<RowObject<'a>> {
+        let mut all = self.kind_of(&object.type_name).objects_in(object, &object.echo);
+        all.retain(RowObject::is_inner);
+        all
     }
 
     /// Whether the resources of a type are groups of inner objects.

@@ -263,11 +263,7 @@ impl Operation {
                 }
             }
             // The plan could not show what the replacement of another object would take from this one.
-            AskAnswer::Opinion { replaces: false, .. }
-                if step.action == Action::Update
-                    && reread::must_reread(&self.progress, step)
-                    && !plan.is_group(&step.type_name) =>
-            {
+            AskAnswer::Opinion { replaces: false, .. } if reread::may_repair(&self.progress, step) => {
                 return self.request_permit(now, key, PendingCall::Send(*prepared));
             }
             AskAnswer::Opinion { changes, replaces } => match unapproved(step, &changes, replaces) {

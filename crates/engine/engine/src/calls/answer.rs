@@ -349,7 +349,7 @@ pub(crate) struct Remarks {
     pub(crate) log: Vec<String>,
 }
 
-/// Removes the log from a module's result, and returns it redacted.
+/// Removes the log from a result, and returns it redacted. Only a module's run has one.
 pub(super) fn take_log(result: &mut ProgressResult, redactor: &OperationRedactor) -> Vec<String> {
     let Some(members) = result.resource_properties.as_mut().and_then(Json::as_object_mut) else {
         return Vec::new();

@@ -24,7 +24,6 @@ use crate::private::{self, PendingPrivate};
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
 use crate::reads::recent::ReadInputs;
-use crate::roots::DeclaredRoot;
 use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
@@ -36,10 +35,10 @@ use crate::secrets::respelled::{SpellingRead, marked_places};
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, remove_public};
 use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
+use crate::terraform::roots::DeclaredRoot;
 use crate::versions::Versions;
 use crate::{Clock, Registry};
 use answer::{CallNotMade, FingerprintRules, RawResponse, Remarks, deadline_failure};
-use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, ActorId, ErrorCode, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan,
     PlanAttachments, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName,
@@ -315,9 +314,7 @@ impl Calls {
         // Keep the provider's status message, and the new private bytes until the next commit stores them.
         let mut remarks = Remarks::default();
         if let RawResponse::Answer(Ok(result)) = &mut raw {
-            if is_module_call(&type_name) {
-                remarks.log = answer::take_log(result, &redactor);
-            }
+            remarks.log = answer::take_log(result, &redactor);
             let step = context.step.and_then(|step| self.plan.step(step));
             if let Some((step, response)) = step.zip(result.resource_properties.as_ref()) {
                 remove_public(&mut places, response, step, &self.plan, self.registry.hints());

@@ -74,9 +74,7 @@ impl Calls {
             PlanChangeRequest::new(type_name, config, properties).with_object(native_id, private);
         request.secret_paths = secret_paths;
         request.prior_properties = Some(without_secrets(&prior));
-        if self.plan.is_group(&request.resource_type) {
-            send_reads(&mut request.target_config, self.shown_reads(step));
-        }
+        send_reads(&mut request.target_config, self.shown_reads(step));
         let opinion =
             answer(self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await, &redactor)?;
         check_no_problems(&opinion.problems, &redactor)?;

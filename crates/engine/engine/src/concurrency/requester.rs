@@ -3,7 +3,7 @@
 //! The requester is task-local, so that it applies to every call of a request, whichever stage or check makes it.
 
 use crate::reads::recent::RecentReads;
-use crate::roots::RequestRoots;
+use crate::terraform::roots::RequestRoots;
 use formwork_core_model::group::EphemeralValues;
 use std::num::NonZeroU16;
 use std::sync::Arc;

@@ -11,12 +11,13 @@ use crate::private::{FreshPrivate, send_reads, with_requests};
 use crate::progress::{self, CallKind};
 use crate::reads::observe::Observer;
 use crate::reads::scope;
-use crate::roots::DeclaredRoot;
 use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{SecretPlaces, is_listed, secret_places};
-use crate::targets::{Config, is_confinable};
+use crate::targets::Config;
+use crate::terraform::config::is_confinable;
+use crate::terraform::roots::share_root;
 use formwork_core_model::reserved::{ANNOUNCED_HOOKS, CODE_CHANGE, PUBLIC_TEXTS, REPORT};
 use formwork_core_model::{
     ActorId, Catalog, Desired, ErrorCode, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row,
@@ -284,33 +285,6 @@ async fn check_place_when_confined(
     }
     let message = format!("its target leads to `{usual}`, but the credentials of its grant do not");
     Err(Failure::new(ErrorCode::Forbidden, message))
-}
-
-/// Makes the reads of an existing root run the declaration of a question from its source. A question about its stored
-/// declaration gets the request's instead.
-fn share_root(
-    request: &mut PlanChangeRequest,
-    question: &Question,
-    is_of_source: bool,
-    reads: Option<&GroupReads>,
-) {
-    let is_root = group::is_module_call(&question.type_name)
-        && group::CallView::new(&question.properties.planned).is_root();
-    let Some(row) = question.properties.row.as_ref().filter(|_| is_root && question.object.is_some()) else {
-        return;
-    };
-    let requester = Requester::current();
-    if is_of_source {
-        let root = DeclaredRoot::planned(
-            request.properties.expose(),
-            [&request.unknown_paths, &request.secret_paths],
-            question.requested.as_deref(),
-            reads.map(|reads| &reads.0),
-        );
-        requester.declare_root(row, root);
-    } else {
-        request.target_config = requester.with_declared_root(row, request.target_config.clone());
-    }
 }
 
 /// Keeps the changes that say something about a new object: its hooks and, if its plugin plans, the provider's defaults.

@@ -49,11 +49,6 @@ impl<'w, 'a> DeclaredResource<'w, 'a> {
         self.row.is_some_and(|row| row.intent.is_some())
     }
 
-    /// Whether it is a group of inner objects.
-    pub(crate) fn is_group(&self) -> bool {
-        self.node.is_group()
-    }
-
     /// Whether the row's label differs from the declared one.
     pub(crate) fn is_renamed(&self) -> bool {
         self.row.is_some_and(|row| row.label != self.resource().label)

@@ -57,7 +57,7 @@ impl PlanDraft<'_, '_> {
         let label = &case.resource().label;
         let mut links = Vec::with_capacity(patch.len());
         // A group's run saves what it did, so its outcome is known even if it failed.
-        if case.is_group() && (case.is_unready() || case.certainty() == Certainty::Uncertain) {
+        if case.node.is_group() && (case.is_unready() || case.certainty() == Certainty::Uncertain) {
             links.push(link(format!("the last apply of `{label}` failed or was interrupted"), None));
         } else if case.is_unready() {
             links.push(link(format!("`{label}` was not ready when the last apply ended"), None));
@@ -71,7 +71,7 @@ impl PlanDraft<'_, '_> {
                 // A value that the provider computes is a consequence, not a cause.
                 continue;
             }
-            if case.is_group()
+            if case.node.is_group()
                 && [RESOURCES, OUTPUTS, UNSAVED].iter().any(|key| Path::of([*key]).contains(&operation.path))
             {
                 // The changes inside a group are consequences too.

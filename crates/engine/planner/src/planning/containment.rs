@@ -69,9 +69,6 @@ impl RequestIndex<'_> {
         reference: &Ref,
         is_from_group: bool,
     ) -> bool {
-        if !self.node(node).is_group() {
-            return false;
-        }
         let (Some((_, live)), Some(path)) = (self.object_of(node), property(reference)) else { return false };
         // The plan of a group that may only have lost its objects has unknown outputs, which may stay.
         if step.rereads_after.is_empty()

@@ -1,9 +1,8 @@
 //! Makes the files that a plan sends its inputs. It carries the bytes of uploads, and has only the digests of the others.
 
-use super::{LocalFiles, NamedFile, checksums_beside, output_of};
+use super::{LocalFiles, NamedFile, checksums_beside};
 use crate::planning::options::PlanOptions;
 use formwork_core_model::Catalog as _;
-use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, FileContent, InputFile, Patch, Plan, Planned, Row, RowId, Step};
 use formwork_deploy::shared::file_checksums::Checksums;
 use formwork_engine_core::namespace_of;
@@ -212,14 +211,7 @@ impl LocalFiles<'_> {
     /// Whether an object or a data source in the step's module has written a file.
     fn is_written_inside(&self, step: &Step, file: &NamedFile) -> bool {
         let is_own = |row: &&Row| Some(&row.id) == step.row.existing();
-        if !self.catalog.is_group(&step.type_name) {
-            return false;
-        }
         let object = self.rows.iter().find(is_own).and_then(|row| row.current.as_ref());
-        let answered = object.map(|object| object.echo.masked()).unwrap_or_default();
-        let objects = answered[RESOURCES].as_object().into_iter().flatten();
-        let mut names =
-            objects.filter_map(|(_, attributes)| output_of(attributes, attributes.get("content").is_some()));
-        names.any(|name| self.locate(&step.target.name, name) == file.location)
+        object.is_some_and(|object| self.written_inside(object).iter().any(|(_, own)| *own == file.location))
     }
 }

@@ -5,11 +5,10 @@
 mod inputs;
 
 use super::FormaPlanner;
-use formwork_core_model::group::RESOURCES;
 use formwork_core_model::setting_names::{holds_checksum, may_name_sent_file};
 use formwork_core_model::{
-    Action, Catalog as _, FileContent, Json, Patch, Path, Plan, ProjectId, Row, RowId, Segment, Step, Stored,
-    TargetName, TypeName,
+    Action, Catalog as _, FileContent, Json, Object, Patch, Path, Plan, ProjectId, Row, RowId, RowObject,
+    Segment, Step, Stored, TargetName, TypeName,
 };
 use formwork_deploy::shared::file_checksums::Checksums;
 use formwork_services::services::Services;
@@ -199,15 +198,20 @@ impl<'a> LocalFiles<'a> {
     fn written_by(&self, row: &Row) -> Vec<PathBuf> {
         let Some(object) = &row.current else { return Vec::new() };
         let target = &object.target.name;
-        if !self.catalog.is_group(&row.type_name) {
-            return Vec::from_iter(self.written(&row.type_name, target, &object.sent.masked()));
-        }
-        let answered = object.echo.masked();
-        let objects = answered[RESOURCES].as_object().into_iter().flatten();
-        let managed = objects.filter(|(address, _)| !address.split('.').any(|part| part == "data"));
-        let names =
-            managed.filter_map(|(_, attributes)| output_of(attributes, attributes.get("content").is_some()));
-        names.map(|name| self.locate(target, name)).collect()
+        let own = self.written(&row.type_name, target, &object.sent.masked());
+        let inner = self.written_inside(object).into_iter();
+        let managed = inner.filter(|(address, _)| !address.split('.').any(|part| part == "data"));
+        own.into_iter().chain(managed.map(|(_, file)| file)).collect()
+    }
+
+    /// The files that the objects and the data sources inside a row's object write, each with its writer's address.
+    fn written_inside<'o>(&self, object: &'o Object) -> Vec<(&'o str, PathBuf)> {
+        let file = |inner: RowObject<'o>| {
+            let attributes = object.echo.at(&inner.path())?.masked();
+            let name = output_of(&attributes, attributes.get("content").is_some())?;
+            Some((inner.address, self.locate(&object.target.name, name)))
+        };
+        self.catalog.inner_objects(object).into_iter().filter_map(file).collect()
     }
 
     /// The file that an object with these properties writes.

@@ -3,7 +3,7 @@
 //! A record outlives the root's `backend` block, which users delete after an import.
 
 use super::{StackDoc, StackRecord};
-use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::reserved::OUTPUT_TYPES;
 use formwork_core_model::{Object, Path, ProjectId, Row, Stored};
 use formwork_deploy::authorise::{AuthorisedCaller, Effect};
@@ -80,9 +80,7 @@ fn is_gone(forma: &Forma, stack: &str, states: &RecordedStates) -> bool {
 
 /// The object of a row, if it is a root.
 fn root_of(row: &Row) -> Option<&Object> {
-    row.current
-        .as_ref()
-        .filter(|object| is_module_call(&row.type_name) && CallView::new(&object.sent).is_root())
+    row.current.as_ref().filter(|object| is_root(&row.type_name, &object.sent))
 }
 
 /// The roots that have taken the place of a state, or else some that may have.

@@ -2,8 +2,8 @@
 
 use super::{NamedObjects, find_objects, groups_among};
 use crate::state::{ListedRow, StateEntry, find_row};
-use formwork_core_model::group::{inner_addresses, type_in};
-use formwork_core_model::{NativeId, Row, TypeName};
+use formwork_core_model::group::type_in;
+use formwork_core_model::{NativeId, Row, RowObject, TypeName};
 use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
@@ -38,11 +38,9 @@ impl StateObject {
 
 /// The objects of a row as they were last applied; none unless it is a group. Only callers who may plan its stack see them.
 pub fn objects_of(row: &Row, catalog: &TypeCatalog) -> Vec<StateObject> {
-    let Some(group) = row.current.as_ref().filter(|_| catalog.is_group(&row.type_name)) else {
-        return Vec::new();
-    };
+    let Some(group) = &row.current else { return Vec::new() };
     let mut objects = Vec::new();
-    for address in inner_addresses(&group.echo) {
+    for RowObject { address, .. } in catalog.inner_objects(group) {
         let attributes = shown_inner_attributes(&group.echo, address, catalog.hints()).unwrap_or_default();
         objects.push(StateObject {
             address: address.to_owned(),

@@ -8,7 +8,7 @@ use crate::planning::generators::is_inner_secret_only;
 use crate::records::from_rows::by_id;
 use crate::undo::adjustment::source_row;
 use crate::undo::change::{Change, Changes, UndoAction};
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
+use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::{Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, RowId, Step};
 use formwork_deploy::assess::guards::undo_losses::refuse;
 use formwork_services::error::ControlError;
@@ -121,13 +121,16 @@ fn older_loss(change: &Change, plan: &Plan, step: &Step, catalog: &TypeCatalog) 
 /// The reason against a group's earlier inputs if they would overwrite a change from outside that the apply has left alone, as when
 /// its inputs have absorbed a hotfix. The values of a group's objects cannot be sent one by one.
 fn overwritten_drift(change: &Change, plan: &Plan, step: &Step) -> Option<String> {
-    let before = change.applied.before.as_ref().filter(|_| plan.is_group(&step.type_name))?;
+    let before = change.applied.before.as_ref()?;
     let applied = change.applied.write.as_ref().map_or(&[][..], patch_of);
-    let PatchOp { path, .. } = patch_of(step).iter().find(|own| {
-        Path::of([RESOURCES]).contains(&own.path)
-            && own.after.as_ref().is_none_or(Planned::is_known)
-            && before.had_drift_at(&own.path)
-            && !applied.iter().any(|other| other.path.contains(&own.path) || own.path.contains(&other.path))
+    let mut paths = Vec::new();
+    for object in plan.object_changes(step, None) {
+        let known = object.attributes.iter().filter(|own| own.after.is_none_or(Planned::is_known));
+        paths.extend(known.map(|own| object.path().join(&own.path.iter().cloned().collect::<Path>())));
+    }
+    let path = paths.iter().find(|path| {
+        before.had_drift_at(path)
+            && !applied.iter().any(|other| other.path.contains(path) || path.contains(&other.path))
     })?;
     Some(format!("its return would overwrite `{path}`, which the apply has not changed"))
 }

@@ -4,7 +4,7 @@ use crate::undo::added::{added, is_blank, is_restriction, sendable};
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
-    Action, Catalog as _, Json, OperationId, Patch, Path, Plan, Row, Segment, Step, Stored, same,
+    Action, Catalog as _, Json, OperationId, Patch, Path, Plan, Row, RowObject, Segment, Step, Stored, same,
 };
 use formwork_deploy::shared::omitted::ignores_all_of;
 use formwork_deploy::shared::secrets::kept_secrecy::{is_secret_at, sent};
@@ -80,9 +80,7 @@ pub(super) fn remaining(change: &Change, steps: &[&Step], catalog: &TypeCatalog)
             messages.push(format!("`{label}.{path}` was added later, and is not rolled back: {reason}"));
         }
     }
-    if catalog.is_group(&change.now.type_name)
-        && let Some(attributes) = remaining_in_group(change, steps)
-    {
+    if let Some(attributes) = remaining_in_group(change, steps, catalog) {
         messages.push(format!(
             "The defaults inside `{label}` are not checked: it gained an input later, and this rollback does not reset {attributes}"
         ));
@@ -91,7 +89,7 @@ pub(super) fn remaining(change: &Change, steps: &[&Step], catalog: &TypeCatalog)
 }
 
 /// The list of the attributes that stay different in a group which gained an input later, if there are any.
-fn remaining_in_group(group: &Change, steps: &[&Step]) -> Option<String> {
+fn remaining_in_group(group: &Change, steps: &[&Step], catalog: &TypeCatalog) -> Option<String> {
     let earlier = group.earlier()?;
     let present = group.now.current.as_ref()?;
     let declared = earlier.sent.masked();
@@ -102,9 +100,9 @@ fn remaining_in_group(group: &Change, steps: &[&Step]) -> Option<String> {
     let before = earlier.echo.masked();
     let after = present.echo.masked();
     let mut remaining = Vec::new();
-    for (address, attributes) in after[RESOURCES].as_object()? {
+    for RowObject { address, .. } in catalog.inner_objects(present) {
         let Some(original) = before[RESOURCES].get(address) else { continue };
-        for (name, value) in attributes.as_object().into_iter().flatten() {
+        for (name, value) in after[RESOURCES][address].as_object().into_iter().flatten() {
             let is_alike = same(&original[name], value) || is_blank(&original[name]) && is_blank(value);
             if !is_alike && !steps.iter().any(|step| changes_attribute(step, address, name)) {
                 remaining.push(format!("`{address}.{name}`"));

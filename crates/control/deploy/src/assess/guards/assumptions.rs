@@ -15,7 +15,7 @@ use crate::shared::outdated::{Assumptions, Fingerprint, ObjectFingerprints, expe
 use crate::shared::provisional_rows::provisional_row;
 use crate::shared::request::Intent;
 use crate::shared::steps::{changes_state, stack_name};
-use formwork_core_model::group::is_module_call;
+use crate::terraform::steps::awaits_value;
 use formwork_core_model::{
     Action, Catalog as _, Condition, ErrorCode, Guard, InputFile, Json, LookupRule, NativeId, Object,
     Observation, OperationId, OperationRecord, Path, Plan, Planned, PlannedStack, Row, RowId, RowState,
@@ -297,7 +297,7 @@ async fn later_operations(
     Ok(None)
 }
 
-/// The rows of the module calls that an operation has changed, each with the addresses of its changed objects, or `None`
+/// The rows in which an operation has changed inner objects, each with the addresses of those, or `None`
 /// if those may be any.
 type ChangedCalls = Vec<(RowId, Option<BTreeSet<String>>)>;
 
@@ -350,7 +350,7 @@ impl LaterChanges {
         Ok(None)
     }
 
-    /// The module calls that an operation has changed; `None` if its plan is not stored.
+    /// The inner objects that an operation has changed; `None` if its plan is not stored.
     async fn calls_changed_by(
         &self,
         reader: &dyn Reader,
@@ -360,11 +360,9 @@ impl LaterChanges {
             return Ok(Some(Arc::clone(calls)));
         }
         let Some(plan) = reader.plan_outline(&operation).await? else { return Ok(None) };
-        let is_changed = |step: &&Step| {
-            is_module_call(&step.type_name) && !matches!(step.action, Action::NoOp | Action::Record)
-        };
-        let steps = plan.steps.iter().filter(is_changed);
-        let calls = steps.filter_map(|step| Some((step.row.existing()?.clone(), updated_addresses(step))));
+        let steps = plan.steps.iter().filter(|step| !matches!(step.action, Action::NoOp | Action::Record));
+        let rows = steps.filter_map(|step| Some((step.row.existing()?.clone(), updated_addresses(step))));
+        let calls = rows.filter(|(_, changed)| changed.as_ref().is_none_or(|changed| !changed.is_empty()));
         let calls: Arc<ChangedCalls> = Arc::new(calls.collect());
         let mut known = self.0.lock();
         if known.len() >= MAX_REMEMBERED {
@@ -499,11 +497,7 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
     match (seen, &step.action) {
         // The plan may repair the target first.
         (Observation::Failed { .. }, _) if changed_targets(plan).contains(step.target.name.as_str()) => None,
-        // A root is read with its new code, which may need a value from an earlier step, such as a new secret output. Its own
-        // step plans it with that value, and stops at any change that was not shown.
-        (Observation::Failed { .. }, _) if is_module_call(&step.type_name) && awaits_value(plan, step) => {
-            None
-        }
+        (Observation::Failed { .. }, _) if awaits_value(plan, step) => None,
         (Observation::Failed { message, .. }, _) => {
             let message =
                 format!("`{}` could not be read: {message}. Restore access and try again.", step.label);
@@ -517,11 +511,6 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
             Some(drifted(step, &format!("was changed{}", differences(step, properties))))
         }
     }
-}
-
-/// Whether a step refers to a resource that the plan changes.
-fn awaits_value(plan: &Plan, step: &Step) -> bool {
-    plan.steps.iter().any(|other| other.action.has_effect() && step.references.contains(&other.row))
 }
 
 /// The targets that a plan creates, changes or deletes.

@@ -2,9 +2,10 @@
 
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
-use formwork_core_model::group::{CallView, GroupChanges, is_module_call};
+use crate::terraform::steps::is_partly_applied;
+use formwork_core_model::Action;
+use formwork_core_model::group::GroupChanges;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, Row};
 use formwork_services::error::ControlError;
 
 pub(super) async fn check(
@@ -52,9 +53,4 @@ fn check_restore(context: &GuardContext<'_>, assessment: &mut Assessment) {
             assessment.refuse(RefusalKind::Rejected, ControlError::validation(message).about(step));
         }
     }
-}
-
-fn is_partly_applied(row: &Row) -> bool {
-    is_module_call(&row.type_name)
-        && row.current.as_ref().is_some_and(|object| CallView::new(&object.echo).is_partly_applied())
 }

@@ -3,8 +3,8 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::sent_code::CodeUse;
-use formwork_core_model::group::{CallView, EphemeralValues, is_module_call};
-use formwork_core_model::{Action, Row, Step};
+use crate::terraform::steps::lacking_variable;
+use formwork_core_model::{Action, Step};
 use formwork_engine::{DeclaredRoot, Requester};
 use formwork_services::error::ControlError;
 
@@ -17,14 +17,12 @@ pub(super) async fn check(
     let GuardContext { plan, prepared, caller, options, assessor, .. } = *context;
     let is_review = options.review_id.is_some();
     // A reviewed destroy is planned again, but runs no root before its operation.
-    let is_checked = |step: &&Step| {
-        is_module_call(&step.type_name)
-            && (options.is_saved() || is_review && matches!(step.action, Action::Delete { .. }))
-    };
+    let is_checked =
+        |step: &&Step| options.is_saved() || is_review && matches!(step.action, Action::Delete { .. });
     let requester = Requester::current();
     let mut roots = Vec::new();
     for step in plan.steps.iter().filter(is_checked) {
-        if let Some(name) = lacking(step, &prepared.rows, &requester) {
+        if let Some(name) = lacking_variable(step, &prepared.rows, &requester) {
             let how = if is_review {
                 format!("In the root's project, run `TF_VAR_{name}=VALUE formwork review apply ID`")
             } else {
@@ -51,26 +49,4 @@ pub(super) async fn check(
         requester.declare_root(row, root);
     }
     Ok(())
-}
-
-/// An ephemeral variable that a step's root was planned with, and for which the request has no value.
-fn lacking<'s>(step: &'s Step, rows: &'s [Row], requester: &Requester) -> Option<&'s str> {
-    if !step.action.has_effect() {
-        return None;
-    }
-    let given = requester.ephemeral_values(step.target.name.as_str());
-    if let Some(after) = &step.after {
-        return first_not_given(&CallView::new(after), given);
-    }
-    let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
-    first_not_given(&CallView::new(&row.current.as_ref()?.sent), given)
-}
-
-fn first_not_given<'s, L: Clone>(
-    call: &CallView<'s, L>,
-    mut given: Vec<&EphemeralValues>,
-) -> Option<&'s str> {
-    given.retain(|values| values.is_for_root(call.source(), call.workspace()));
-    let is_given = |name: &str| given.iter().flat_map(|values| values.names()).any(|own| own == name);
-    call.ephemeral_inputs().into_iter().find(|name| !is_given(name))
 }

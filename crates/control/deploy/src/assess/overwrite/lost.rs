@@ -78,10 +78,11 @@ fn unfinished_rereads<'p>(plan: &'p Plan, journal: &[JournalEntry]) -> impl Iter
             _ => {}
         }
     }
-    let deletes = plan
-        .steps
-        .iter()
-        .filter(|step| (step.deletes_object() || plan.is_group(&step.type_name)) && sent.contains(&step.id));
+    let loses_object = |step: &Step| {
+        let mut changes = plan.object_changes(step, None).into_iter();
+        step.deletes_object() || changes.any(|object| object.is_inner() && object.action.deletes())
+    };
+    let deletes = plan.steps.iter().filter(|step| sent.contains(&step.id) && loses_object(step));
     let deleted: BTreeSet<_> = deletes.map(|step| &step.row).collect();
     plan.steps.iter().filter(move |step| {
         !succeeded.contains(&step.id) && step.rereads_after.iter().any(|row| deleted.contains(row))

@@ -54,9 +54,7 @@ impl ProviderPlanCache {
 
     /// Postpones the read of a row, if it is a root's. Returns whether it has.
     pub fn postpone(&mut self, row: &Row) -> bool {
-        let is_root = |object: &&Object| {
-            group::is_module_call(&object.type_name) && group::CallView::new(&object.sent).is_root()
-        };
+        let is_root = |object: &&Object| group::is_root(&object.type_name, &object.sent);
         let (Some(postponed), Some(object)) =
             (&mut self.deferred.postponed, row.current.as_ref().filter(is_root))
         else {

@@ -1,6 +1,7 @@
 //! Decides, for every client, which action a change shows and whether it can lose data.
 
-use super::{ChangeDetails, DELETION_POLICY, InnerChange, checkout, stored_code};
+use super::{ChangeDetails, DELETION_POLICY, InnerChange, checkout};
+use crate::terraform::steps::only_edits_code;
 use formwork_core_model::group::InnerAction;
 use formwork_core_model::{Action, DeletionPolicy, Plan, Step};
 use serde::Deserialize as _;
@@ -47,7 +48,7 @@ impl ShownAction {
             Action::Adopt { .. } => Self::Overwrite,
             Action::Rename { .. } | Action::Edit { .. } if !details.moved_from.is_empty() => Self::Move,
             Action::Update if checkout::is_only_change(step, details) => Self::Record,
-            Action::Update if stored_code::is_only_change(step, details) => Self::Record,
+            Action::Update if only_edits_code(step) && only_reads(details) => Self::Record,
             Action::Update | Action::Rename { .. } | Action::Edit { .. } => Self::Update,
             Action::Record if !details.settings.is_empty() => Self::Update,
             // A data source has no object of its own, so storing or dropping its values changes nothing.
@@ -117,4 +118,9 @@ impl ChangeDetails {
         let setting = self.settings.iter().find(|setting| &*setting.name == DELETION_POLICY)?;
         DeletionPolicy::deserialize(setting.after.as_ref()?.as_plain()?).ok()
     }
+}
+
+/// Whether a step changes no setting and no inner object. The data source of a `check` block is read in every run.
+fn only_reads(details: &ChangeDetails) -> bool {
+    details.settings.is_empty() && details.inner_changes.iter().all(|inner| inner.action == InnerAction::Read)
 }

@@ -6,12 +6,12 @@ mod effect;
 mod inner;
 mod properties;
 pub mod provider;
-pub(super) mod stored_code;
 
 pub use effect::ShownAction;
 pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
+use formwork_core_model::group::ObjectChange;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, InputLeaf, InstanceKey, Json, Metadata, Observation, Path,
     Plan, PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,
@@ -202,7 +202,7 @@ impl ChangeDetails {
 fn moved_from(plan: &Plan, step: &Step) -> BTreeMap<&'static str, String> {
     // A group lists the origin of each object.
     if let Some(source) = step.edit_source()
-        && !plan.is_group(&step.type_name)
+        && !plan.object_changes(step, None).iter().any(ObjectChange::is_inner)
     {
         let stack = source.stack.clone().map(|stack| ("stack", stack));
         return stack.into_iter().chain([("label", source.name.clone())]).collect();

@@ -108,15 +108,13 @@ impl Provenance {
     /// The number of changes inside groups, by action.
     pub(crate) fn count_objects(plan: &Plan, rows: &[Row]) -> BTreeMap<String, usize> {
         let mut actions = Vec::new();
-        for step in plan.steps.iter().filter(|step| plan.is_group(&step.type_name)) {
+        let responses: BTreeMap<_, _> =
+            rows.iter().filter_map(|row| Some((&row.id, &row.current.as_ref()?.echo))).collect();
+        for step in &plan.steps {
             // A group that is only moved or forgotten counts as one resource.
-            let row = match step.action {
-                Action::Delete { replacing: false } | Action::Replace => {
-                    rows.iter().find(|row| Some(&row.id) == step.row.existing())
-                }
-                _ => None,
-            };
-            let changes = plan.object_changes(step, row.and_then(|row| Some(&row.current.as_ref()?.echo)));
+            let is_ended = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
+            let existing = step.row.existing().filter(|_| is_ended).and_then(|row| responses.get(row));
+            let changes = plan.object_changes(step, existing.copied());
             actions.extend(changes.iter().filter(|change| change.is_inner()).map(|change| change.action));
         }
         Self::count_by_name(actions)

@@ -125,9 +125,9 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
             return Vec::new();
         }
         let asked = self.ask(draft, case, properties.to_planned(), None, previous, ReferenceValues::Planned);
-        let is_new_group = case.is_group() && case.object().is_none() && !case.is_resolving();
+        let is_new_group = case.node.is_group() && case.object().is_none() && !case.is_resolving();
         match self.rely_on(case, asked) {
-            QuestionState::Answered(opinion) if case.is_group() => {
+            QuestionState::Answered(opinion) if case.node.is_group() => {
                 if is_new_group {
                     self.foreseen.insert(case.index, opinion);
                 }

@@ -27,7 +27,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         };
         let resource = case.resource();
         let stack = &self.index.stack(case.node.stack).id;
-        let pending_dependencies = if case.is_group() {
+        let pending_dependencies = if case.node.is_group() {
             draft.has_pending_depends_on(case)
         } else {
             case.node.abilities.dry_runs && draft.has_pending_dependencies(case)

@@ -244,7 +244,11 @@ fn settled_patch(case: &DeclaredResource<'_, '_>, patch: Vec<PatchOp>) -> Patch 
         patch.iter().all(|operation| operation.after.as_ref().is_none_or(Planned::is_known))
     };
     // A group may change no object that the plan does not show, whatever an interrupted run turns out to have done.
-    if known && (!case.is_resolving() || case.is_group()) { Patch::Final(patch) } else { Patch::AtRuntime }
+    if known && (!case.is_resolving() || case.node.is_group()) {
+        Patch::Final(patch)
+    } else {
+        Patch::AtRuntime
+    }
 }
 
 /// Whether the object's type or target differs from the declaration.

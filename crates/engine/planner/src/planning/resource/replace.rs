@@ -167,7 +167,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             && !self.names_another_object(case, &change);
         patch.extend(no_longer_ignored);
         // A group's patch lists the inner objects that its provider would create.
-        if case.is_group() {
+        if case.node.is_group() {
             patch =
                 self.provider_round.consult_create(self.draft, case, &change.properties, Some(&object.sent));
         }

@@ -42,7 +42,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         decision: ChangeDecision,
     ) -> ChangeDecision {
         if case.adopts
-            || case.is_group()
+            || case.node.is_group()
             || !case.capabilities.read
             || !matches!(decision, ChangeDecision::NoOp | ChangeDecision::Record)
         {
@@ -82,11 +82,11 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             return self.warn_cannot_reread(case, named);
         }
         let rows = self.affecting_rows(&namings);
-        let only_repairs = !case.is_group() && self.describe_repair(case, outcome.step, named);
+        let only_repairs = !case.node.is_group() && self.describe_repair(case, outcome.step, named);
         for step in self.draft.steps[first.index()..].iter_mut().filter(|step| step.action.has_effect()) {
             step.rereads_after.clone_from(&rows);
         }
-        if case.is_group() && !outcome.settled {
+        if case.node.is_group() && !outcome.settled {
             let why = format!(
                 "names `{named}`; objects that differ only in that name are created again only if they are lost"
             );
@@ -129,15 +129,15 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
                 if let Referent::Node(node) = index.find(case.node.stack, &reference.to)
                     && !Path::of([DEPENDS_ON]).contains(path)
-                    && self.keeps_name(node, reference, case.is_group())
+                    && self.keeps_name(node, reference, case.node.is_group())
                     && !self.has_stated_fate(case, node)
                 {
-                    let is_fixed = !case.is_group() && is_create_only(case.schema, path);
+                    let is_fixed = !case.node.is_group() && is_create_only(case.schema, path);
                     namings.push(Naming { path: path.clone(), reference: reference.clone(), node, is_fixed });
                 }
             });
         });
-        if case.is_group() || namings.is_empty() {
+        if case.node.is_group() || namings.is_empty() {
             return namings;
         }
         if case.node.abilities.plans {
@@ -150,8 +150,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn replacement_of(&self, node: u32) -> Option<&Step> {
         let step = self.draft.steps.get(self.draft.planned_outcomes[node as usize]?.step.index())?;
         if !step.may_replace() {
-            return (self.index.node(node).is_group() && replaced_in_group(step).next().is_some())
-                .then_some(step);
+            return replaced_in_group(step).next().map(|_| step);
         }
         let (object, _) = self.index.object_of(node)?;
         (stricter(object.deletion_policy, step.deletion_policy) == DeletionPolicy::Delete).then_some(step)

@@ -13,7 +13,7 @@ use crate::assess::comparison::updated_addresses;
 use crate::shared::roots::Roots;
 use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, UNSAVED};
+use formwork_core_model::group::{GroupChanges, InnerAction, UNSAVED};
 use formwork_core_model::{Action, Object, Patch, Path, Plan, Row, RowId, Step};
 use formwork_secret::for_each_text;
 use formwork_services::error::ControlError;
@@ -169,14 +169,15 @@ async fn use_by_guardian(
     Ok(None)
 }
 
-/// The strings that some rows were declared with. A group and a data source have theirs in the plugin's answer.
+/// The strings that some rows were declared with. Inner objects and data sources have theirs in the plugin's answer.
 fn texts_of(context: &GuardContext<'_>, rows: &[&Row]) -> BTreeSet<String> {
     let assessor = context.assessor;
     let mut texts = BTreeSet::new();
     for row in rows {
         let Some(object) = &row.current else { continue };
         let mut properties = vec![&object.sent];
-        if assessor.services.catalog.is_group(&object.type_name) || assessor.locator.is_data_source(row) {
+        if !assessor.services.catalog.inner_objects(object).is_empty() || assessor.locator.is_data_source(row)
+        {
             properties.push(&object.echo);
         }
         for value in properties {
@@ -188,18 +189,18 @@ fn texts_of(context: &GuardContext<'_>, rows: &[&Row]) -> BTreeSet<String> {
 
 /// Whether one of some strings is the id of an object that an update changes, or contains its global name.
 fn is_named_in(plan: &Plan, update: &Update<'_>, texts: &BTreeSet<String>) -> bool {
-    let mut objects = Vec::new();
-    if plan.is_group(&update.step.type_name) {
-        let addresses = updated_addresses(update.step).unwrap_or_default();
-        objects.extend(addresses.iter().map(|address| Path::of([RESOURCES, address.as_str()])));
-    } else if texts.contains(update.object.native_id.as_str()) {
+    let Update { step, object, .. } = *update;
+    if texts.contains(object.native_id.as_str()) {
         return true;
-    } else {
-        objects.push(Path::root());
     }
-    objects.iter().any(|object| {
+    // A step that lists no objects, such as a change of a safeguard, concerns all of them.
+    let listed = updated_addresses(step);
+    let mut objects = plan.objects_in(object, &object.echo);
+    objects
+        .retain(|own| !own.is_inner() || listed.as_ref().is_none_or(|listed| listed.contains(own.address)));
+    objects.iter().any(|own| {
         let attribute = |name: &str| {
-            let value = update.object.echo.at(&object.key(name))?.comparable();
+            let value = object.echo.at(&own.path().key(name))?.comparable();
             value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
         };
         let mut global_names = GLOBAL_NAMES.into_iter().filter_map(attribute);

@@ -2,7 +2,7 @@
 //! object. No I/O.
 
 use crate::shared::same_object::compare_objects;
-use formwork_core_model::group::{CallView, GroupChanges, InnerAction, RESOURCES};
+use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, is_root};
 use formwork_core_model::{
     Action, Comparison, Json, Observation, Plan, Planned, Row, RowRef, Sameness, Segment, StackId, Step,
     Stored, TargetName,
@@ -131,7 +131,7 @@ pub(super) fn existing<'a>(
         label: row.label.as_str(),
         target: &object.target.name,
         is_new: false,
-        is_root: is_group && CallView::new(&object.sent).is_root(),
+        is_root: is_root(&object.type_name, &object.sent),
     };
     Some((owner, ResourceProperties::new(object.type_name.clone(), properties)))
 }
@@ -159,8 +159,7 @@ pub(super) fn created<'a>(plan: &Plan, step: &'a Step) -> Option<(Owner<'a>, Res
         label: step.label.as_str(),
         target: &step.target.name,
         is_new: true,
-        is_root: plan.is_group(&step.type_name)
-            && step.after.as_ref().is_some_and(|after| CallView::new(after).is_root()),
+        is_root: step.after.as_ref().is_some_and(|after| is_root(&step.type_name, after)),
     };
     Some((owner, ResourceProperties::new(step.type_name.clone(), properties)))
 }

@@ -1,13 +1,13 @@
 //! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
 
 use crate::prepare::PreparedPlan;
-use formwork_core_model::group::{CallView, GroupChanges, inner_addresses};
+use formwork_core_model::group::{CallView, GroupChanges};
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, Observation, Path, Planned,
-    RowRef, Step, same,
+    RowObject, Step, same,
 };
 use formwork_services::error::ControlError;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most objects that a message names.
 const MAX_NAMED: usize = 5;
@@ -24,43 +24,40 @@ struct ModuleCall<'p> {
     is_requested: bool,
 }
 
-/// The steps that act on existing module calls, each with the objects that it deletes.
+/// The steps that delete objects inside a resource, each with those objects.
 fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
     let plan = &*prepared.plan;
-    let steps = plan.steps.iter().filter(|step| step.action.has_effect());
-    // A replacement may change the type.
-    steps.filter(|step| plan.is_group(&step.type_name) || step.action == Action::Replace).filter_map(|step| {
-        let RowRef::Existing(id) = &step.row else { return None };
-        let object = prepared.rows.iter().find(|row| row.id == *id)?.current.as_ref();
-        let object = object.filter(|object| plan.is_group(&object.type_name))?;
+    let objects: BTreeMap<_, _> =
+        prepared.rows.iter().filter_map(|row| Some((&row.id, row.current.as_ref()?))).collect();
+    plan.steps.iter().filter(|step| step.action.has_effect()).filter_map(move |step| {
+        let id = step.row.existing()?;
+        let object = *objects.get(id)?;
         let properties = match prepared.observed.get(id) {
             Some(Observation::Present { properties, .. }) => properties,
             _ => &object.echo,
         };
-        let deletes_call = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
-        let deleted = GroupChanges::from_step(plan, step)
-            .map(|changes| changes.deleted().collect())
-            .unwrap_or_default();
-        Some(ModuleCall {
+        // A replacement may change the type, so the old objects are those of the row.
+        let mut all = Vec::new();
+        if matches!(step.action, Action::Delete { replacing: false } | Action::Replace) {
+            let inner = plan.objects_in(object, properties).into_iter().filter(RowObject::is_inner);
+            all.extend(inner.map(|inner| inner.address));
+        }
+        let deleted: Vec<&str> =
+            GroupChanges::from_step(plan, step).iter().flat_map(GroupChanges::deleted).collect();
+        let requested = prepared.attachments.requested.get(&step.id);
+        let is_requested = requested.is_some_and(|flags| flags.destroy || !flags.replace.is_empty());
+        (!all.is_empty() || !deleted.is_empty()).then_some(ModuleCall {
             step,
             object,
             deleted,
-            is_requested: prepared
-                .attachments
-                .requested
-                .get(&step.id)
-                .is_some_and(|requested| requested.destroy || !requested.replace.is_empty()),
-            all: if deletes_call { inner_addresses(properties) } else { Vec::new() },
+            all,
+            is_requested,
         })
     })
 }
 
 /// An error for each call that would lose objects which are protected or retained.
 pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
-    let mut objects = prepared.rows.iter().filter_map(|row| row.current.as_ref());
-    if !objects.any(|object| prepared.plan.is_group(&object.type_name)) {
-        return Vec::new();
-    }
     let mut reported = BTreeSet::new();
     let violation = |call: ModuleCall<'_>| {
         let declared =

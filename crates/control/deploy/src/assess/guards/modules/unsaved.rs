@@ -83,11 +83,12 @@ impl ModuleDecisions {
 fn is_planned_import(prepared: &PreparedPlan, key: &str, id: &NativeId) -> bool {
     let plan = &*prepared.plan;
     ObjectAddress::splits(key).any(|(call, address)| {
-        let steps = plan.steps.iter().filter(|step| plan.is_group(&step.type_name));
-        steps
-            .filter(|step| decision_names(plan, step).iter().any(|name| name == call))
-            .filter_map(|step| prepared.attachments.requested.get(&step.id))
-            .any(|requested| requested.import.get(&address.to_string()).is_some_and(|own| own == id.as_str()))
+        prepared.attachments.requested.iter().any(|(step, requested)| {
+            requested.import.get(&address.to_string()).is_some_and(|own| own == id.as_str())
+                && plan
+                    .step(*step)
+                    .is_some_and(|step| decision_names(plan, step).iter().any(|name| name == call))
+        })
     })
 }
 

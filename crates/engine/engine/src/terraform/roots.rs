@@ -5,11 +5,13 @@
 
 use crate::concurrency::Requester;
 use crate::private::{send_reads, with_requests};
-use formwork_core_model::group::{CallView, EphemeralValues, Requested, is_module_call};
+use formwork_core_model::group::{EphemeralValues, Requested, is_root};
 use formwork_core_model::reserved::DECLARED;
 use formwork_core_model::{
     Action, Json, Path, PlanAttachments, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
 };
+use formwork_planner::{GroupReads, Question};
+use formwork_plugin::PlanChangeRequest;
 use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
@@ -37,7 +39,7 @@ impl DeclaredRoot {
     }
 
     /// The declaration that a question or a step has.
-    pub(crate) fn planned(
+    fn planned(
         properties: &Json,
         [unknown, secret]: [&[Path]; 2],
         requested: Option<&Requested>,
@@ -50,10 +52,7 @@ impl DeclaredRoot {
     /// The declaration that a step gives an existing root; `None` for any other step.
     pub fn of_step(step: &Step, secrets: &SecretSlots, attachments: &PlanAttachments) -> Option<Self> {
         let declares = matches!(step.action, Action::Update | Action::Replace | Action::Record);
-        let after = step.after.as_ref().filter(|_| declares && is_module_call(&step.type_name))?;
-        if !CallView::new(after).is_root() {
-            return None;
-        }
+        let after = step.after.as_ref().filter(|after| declares && is_root(&step.type_name, after))?;
         let mut unknown = Vec::new();
         let mut secret = Vec::new();
         let Ok(filled) = after.try_map::<Infallible, Infallible>(&mut |path, leaf| {
@@ -80,6 +79,32 @@ impl DeclaredRoot {
         let mut members = config.expose().as_object().cloned().unwrap_or_default();
         members.insert(DECLARED.to_owned(), self.call.expose().clone());
         Secret::new(members.into())
+    }
+}
+
+/// Makes the reads of an existing root run the declaration of a question from its source. A question about its stored
+/// declaration gets the request's instead.
+pub(crate) fn share_root(
+    request: &mut PlanChangeRequest,
+    question: &Question,
+    is_of_source: bool,
+    reads: Option<&GroupReads>,
+) {
+    let is_root = is_root(&question.type_name, &question.properties.planned);
+    let Some(row) = question.properties.row.as_ref().filter(|_| is_root && question.object.is_some()) else {
+        return;
+    };
+    let requester = Requester::current();
+    if is_of_source {
+        let root = DeclaredRoot::planned(
+            request.properties.expose(),
+            [&request.unknown_paths, &request.secret_paths],
+            question.requested.as_deref(),
+            reads.map(|reads| &reads.0),
+        );
+        requester.declare_root(row, root);
+    } else {
+        request.target_config = requester.with_declared_root(row, request.target_config.clone());
     }
 }
 

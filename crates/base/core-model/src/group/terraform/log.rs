@@ -2,7 +2,7 @@
 //!
 //! The plugin returns new lines with each answer. Each becomes the note of a `waiting` event, which begins with its kind.
 
-use super::is_module_call;
+use crate::group::is_module_call;
 use crate::{Event, EventStatus};
 use serde::{Deserialize, Serialize};
 

@@ -9,15 +9,15 @@ mod keep;
 mod tests;
 mod values;
 
-use super::FormaPlanInput;
-use formwork_core_model::group::{CallView, is_module_call};
+use crate::planning::FormaPlanInput;
+use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
     StoredLeaf,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_deploy::consult::is_root_of;
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::terraform::is_root_of;
 use formwork_forma_model::{Forma, SensitiveVariable, stack_id};
 use formwork_services::error::ControlError;
 use formwork_services::host::is_limited;
@@ -173,7 +173,7 @@ fn row_of<'r>(
     stack: &StackId,
     rows: impl IntoIterator<Item = &'r Row>,
 ) -> Option<&'r Row> {
-    if !is_module_call(&resource.type_name) {
+    if !is_root(&resource.type_name, &resource.properties) {
         return None;
     }
     rows.into_iter().find(|row| row.stack == *stack && row.is_live() && is_root_of(row, resource))

@@ -5,7 +5,7 @@ use crate::authorise::AuthorisedCaller;
 use crate::consult::ProviderPlanner;
 use crate::import::module_imports::resolved_among;
 use crate::sent_code::CodeUse;
-use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{Desired, ResourceDesired, Row};
 use formwork_engine::{DeclaredRoot, Requester};
 use formwork_services::error::ControlError;
@@ -25,7 +25,9 @@ impl ProviderPlanner {
     ) -> Result<(), ControlError> {
         let mut roots = Vec::new();
         for stack in &desired.stacks {
-            for resource in stack.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+            for resource in
+                stack.resources.iter().filter(|resource| is_root(&resource.type_name, &resource.properties))
+            {
                 let row = rows.iter().find(|row| row.stack == stack.id && is_root_of(row, resource));
                 roots.extend(row.and_then(|row| Some((*row, row.target()?, resource))));
             }
@@ -55,7 +57,8 @@ impl ProviderPlanner {
 pub fn is_root_of(row: &Row, resource: &ResourceDesired) -> bool {
     let Some(object) = &row.current else { return false };
     let workspace = CallView::new(&resource.properties).workspace();
-    row.type_name == resource.type_name
+    is_root(&resource.type_name, &resource.properties)
+        && row.type_name == resource.type_name
         && (row.label == resource.label || resource.alias.as_ref() == Some(&row.label))
         && resource.target.as_ref() == Some(&object.target.name)
         && workspace.is_some()

@@ -3,8 +3,8 @@
 //! The program then leaves out their dependents too. If one of those has been edited, nothing is kept and the drift stops the
 //! plan.
 
-use super::forced::by_names;
-use super::{FormaPlanInput, FormaPlanner};
+use crate::planning::forced::by_names;
+use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 impl FormaPlanner {
     /// Excludes the drifted objects that no edit changes, and returns a warning for each object that the plan then lacks.
-    pub(super) async fn keep_objects(
+    pub(in crate::planning) async fn keep_objects(
         &self,
         caller: &AuthorisedCaller,
         forma: &Forma,

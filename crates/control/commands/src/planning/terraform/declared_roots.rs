@@ -1,9 +1,9 @@
 //! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
 
-use super::FormaPlanner;
 use super::stored_variables::StoredVariables;
+use crate::planning::FormaPlanner;
 use crate::records::stacks::NamedStack;
-use formwork_core_model::group::{CallView, is_module_call};
+use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_forma_model::{DesireRequest, Forma, desired};
@@ -24,10 +24,7 @@ impl FormaPlanner {
         rows: &[&Row],
         known: &[&Row],
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut resources = forma.resources.iter();
-        if !resources.any(|resource| {
-            is_module_call(&resource.type_name) && CallView::new(&resource.properties).is_root()
-        }) {
+        if !forma.resources.iter().any(|resource| is_root(&resource.type_name, &resource.properties)) {
             return Ok(Vec::new());
         }
         let request = DesireRequest {
@@ -90,7 +87,7 @@ pub(crate) fn policy_warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagn
         declared.or(stored.map(|doc| &doc.policies)).is_some_and(|policies| !policies.is_empty())
     };
     let mut warnings = Vec::new();
-    for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
+    for root in forma.resources.iter().filter(|resource| is_root(&resource.type_name, &resource.properties)) {
         if let Some(name) = CallView::new(&root.properties).ephemeral_inputs().first()
             && has_policies(&root.stack)
         {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// The differences between the applied code of a root and that of a plan. It has digests in place of the code.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct CodeEdits {
+pub(crate) struct CodeEdits {
     /// By the names of the parts that differ.
     edits: BTreeMap<String, Edit>,
     /// The whole applied code. Only the later of two plans needs it, so a review does not store it.
@@ -24,7 +24,7 @@ struct Edit {
 }
 
 impl CodeEdits {
-    pub(super) fn from_change(CodeChange { applied, declared }: &CodeChange) -> Self {
+    pub(crate) fn from_change(CodeChange { applied, declared }: &CodeChange) -> Self {
         let mut edits = BTreeMap::new();
         for name in applied.keys().chain(declared.keys()) {
             let before = applied.get(name);
@@ -37,7 +37,7 @@ impl CodeEdits {
     }
 
     /// Describes the first difference of `planned` from these approved edits of the root with a label.
-    pub(super) fn first_difference(&self, planned: &Self, label: &str) -> Option<String> {
+    pub(crate) fn first_difference(&self, planned: &Self, label: &str) -> Option<String> {
         if let Some(name) = planned.edits.keys().find(|name| !self.edits.contains_key(*name)) {
             return Some(format!("it also changes {name} of `{label}`"));
         }

@@ -1,6 +1,7 @@
 //! The properties of a Terraform module's call that the core reads.
 
-use crate::{Json, Path, Segment, Stored, StoredLeaf, Tree};
+use crate::group::is_module_call;
+use crate::{Json, Path, Segment, Stored, StoredLeaf, Tree, TypeName};
 
 /// The property that names the call's code.
 const CHECKSUM: &str = "checksum";
@@ -18,7 +19,7 @@ pub const LINKED_STATES: &str = "linkedStates";
 /// The property that the plugin reports for a call whose last run was limited to some objects.
 pub const PARTLY_APPLIED: &str = "partlyApplied";
 
-/// The declared, planned, stored or reported properties of a [call](super::is_module_call).
+/// The declared, planned, stored or reported properties of a [call](is_module_call).
 #[derive(Debug)]
 pub struct CallView<'a, L>(&'a Tree<L>);
 
@@ -99,6 +100,11 @@ impl CallView<'_, StoredLeaf> {
     }
 }
 
+/// Whether a resource with this type and these properties is a root module.
+pub fn is_root<L: Clone>(type_name: &TypeName, properties: &Tree<L>) -> bool {
+    is_module_call(type_name) && CallView::new(properties).is_root()
+}
+
 /// Whether a path in a call's properties lies in a root module's variables. Those are stored as secrets, whatever they contain.
 pub fn is_root_variable(path: &Path) -> bool {
     matches!(path.segments().first(), Some(Segment::Key(name)) if ROOT_VARIABLES.contains(&&**name))
@@ -120,7 +126,8 @@ mod tests {
     #[test]
     fn a_root_is_a_call_with_a_workspace() {
         let root = Stored::Plain(json!({ "checksum": "abc", "workspace": "default" }));
-        assert!(CallView::new(&root).is_root());
+        assert!(is_root(&crate::group::module_call_type(), &root));
+        assert!(!is_root(&"A::B::C".into(), &root));
         assert_eq!(CallView::new(&root).sent_workspace().as_deref(), Some("default"));
 
         let module = Stored::Plain(json!({ "checksum": "abc" }));

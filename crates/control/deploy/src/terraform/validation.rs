@@ -1,8 +1,8 @@
 //! Has the program validate the Terraform roots that a source declares. It gets no variable, and reads no object.
 
-use super::provider_checks::{MessageRedactor, display_message};
 use crate::consult::ProviderPlanner;
-use formwork_core_model::group::{CallView, is_module_call};
+use crate::consult::provider_checks::{MessageRedactor, display_message};
+use formwork_core_model::group::is_root;
 use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
 use formwork_core_model::{
     Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret, TargetName,
@@ -30,7 +30,7 @@ impl ProviderPlanner {
     pub async fn validate_roots(&self, desired: &Desired) -> RootValidation {
         let mut result = RootValidation::default();
         for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-            if !is_module_call(&root.type_name) || !CallView::new(&root.properties).is_root() {
+            if !is_root(&root.type_name, &root.properties) {
                 continue;
             }
             let path = root.properties_path.key(CODE_PROPERTIES[0]);
