@@ -12,6 +12,7 @@ mod cross;
 mod dependency_cache;
 mod dist;
 mod docs;
+mod drift_sweep;
 mod edits;
 mod example_rules;
 mod import_examples;
@@ -132,6 +133,7 @@ fn main() -> ExitCode {
         ["sweep", "bridge", rest @ ..] => bridge_sweep::run(rest),
         ["sweep", "edits", "--sources", checkouts, rest @ ..] => operators::edit(checkouts, rest),
         ["sweep", "edits", rest @ ..] => edits::run(rest),
+        ["sweep", "drift", rest @ ..] => drift_sweep::run(rest),
         ["sweep", "versus", rest @ ..] => versus::run(rest),
         ["sweep", "versus-helm", rest @ ..] => versus_helm::run(rest),
         ["sweep", "tenants", rest @ ..] => tenants::run(rest),

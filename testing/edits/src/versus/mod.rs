@@ -2,9 +2,10 @@
 //!
 //! No oracle predicts anything. Each tool has a directory and an emulator of its own, and the test lists both itself.
 //! `config`, `edit`, `hcl`, `pkl`, `judge` and `plans` are pure. `testing/README.md` describes the method.
-//! `servers` has the sequences on real servers.
+//! `servers` has the sequences on real servers, and `by_hand` the manual edits that `drift` must report.
 
 mod account;
+mod by_hand;
 mod config;
 mod edit;
 mod hcl;
@@ -26,6 +27,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+pub use by_hand::{BACK_ENDS, Findings};
 pub use report::Report;
 pub use servers::Provider;
 

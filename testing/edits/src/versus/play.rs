@@ -111,6 +111,9 @@ impl Player<'_> {
         let ran = self.formwork(line)?;
         let our_before = self.ours.look()?;
         let goes_on = if ran.exit_code == Some(0) {
+            if self.formwork("drift --detailed-exitcode")?.exit_code != Some(0) {
+                self.report.faults.push("`drift` is not green after a complete apply".to_owned());
+            }
             self.compare_success(&ran, &our_before)?
         } else {
             self.judge_refusal(&ran, &our_before)?

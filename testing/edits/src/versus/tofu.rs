@@ -30,6 +30,8 @@ pub(super) struct Outcome {
     pub(super) changes: Vec<String>,
     /// The addresses that it deletes or replaces.
     pub(super) destroyed: BTreeSet<String>,
+    /// The addresses whose objects have changed outside.
+    drifted: Vec<String>,
     /// The output of `show -json` for its plan, if that was asked for.
     pub(super) shown: String,
 }
@@ -68,6 +70,12 @@ impl Tofu {
 
     pub(super) fn plan(&self) -> Result<Outcome, Error> {
         self.run_replacing(&["plan"])
+    }
+
+    /// Runs a command with `-refresh-only`, and returns the addresses whose objects have changed.
+    pub(super) fn refresh(&self, arguments: &[&str]) -> Result<Vec<String>, Error> {
+        let Outcome { errors, drifted, .. } = self.run(arguments)?;
+        if errors.is_empty() { Ok(drifted) } else { Err(format!("tofu failed: {errors:?}").into()) }
     }
 
     /// Applies once or, if objects may have changed hands or been lost with another, until nothing is left to do. Returns the first outcome.
@@ -124,6 +132,8 @@ impl Tofu {
             let message = event["@message"].as_str().unwrap_or_default().to_owned();
             if event["@level"] == "error" {
                 outcome.errors.push(message);
+            } else if event["type"] == "resource_drift" {
+                outcome.drifted.extend(event["change"]["resource"]["addr"].as_str().map(str::to_owned));
             } else if event["type"] == "planned_change" {
                 outcome.changes.push(message);
                 let change = &event["change"];

@@ -132,6 +132,9 @@ impl Player<'_> {
                 theirs.before = theirs.after;
             }
         }
+        if matches!(command, Command::Apply | Command::Import) && self.report.faults.is_empty() {
+            self.formwork(stack, &format!("drift --file {}.pkl --detailed-exitcode", stack.name))?;
+        }
         let before = self.look()?;
         if self.report.faults.is_empty() {
             let ours = Effect { before: &before, after: &self.listing };

@@ -74,6 +74,7 @@ impl Trial<'_> {
         for place in kept.only_formwork {
             self.report.deliberate.push(format!("{title}: only Formwork keeps the value of {place}"));
         }
+        self.expect_no_drift(&title)?;
         self.finish(&title, &start)
     }
 

@@ -356,7 +356,7 @@ impl Trial<'_> {
             self.fault("the installation", &format!("{}\n{values}", lines(&differences)));
             self.known.extend(differences.into_iter().map(|difference| difference.place));
         }
-        Ok(())
+        self.expect_no_drift("the installation")
     }
 
     fn clear(&mut self) -> Result<(), Error> {
@@ -406,6 +406,14 @@ impl Trial<'_> {
                 title,
                 &format!("The next plan is not empty.\nThe values: {values}\n{}", transcript(&planned)),
             );
+        }
+        self.expect_no_drift(title)
+    }
+
+    fn expect_no_drift(&mut self, title: &str) -> Result<(), Error> {
+        let checked = self.run_declared("drift --detailed-exitcode")?;
+        if checked.exit_code != Some(0) {
+            self.fault(title, &format!("`drift` is not green.\n{}", transcript(&checked)));
         }
         Ok(())
     }
