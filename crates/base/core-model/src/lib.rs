@@ -27,6 +27,7 @@
 
 mod attachments;
 mod co_owned;
+pub mod credentials;
 mod desired;
 mod diagnostic;
 mod diagnostic_detail;

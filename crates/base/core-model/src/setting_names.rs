@@ -25,6 +25,14 @@ const DESCRIPTIONS: &[&str] = &["algorithm", "file", "name", "path", "ttl", "typ
 const METHODS: &[&str] = &["auth", "authentication", "authn", "authz", "bypass", "kubeconfig", "oauth"];
 /// Frozen: the endings of the words that make a provider's setting a secret in its generated schema.
 const SECRET_IN_SCHEMAS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
+/// The last words of properties that hold whatever their owner has put there. `base` is from `base64`.
+#[rustfmt::skip]
+const CONTENTS: &[&str] = &[
+    "arg", "argument", "base", "body", "code", "command", "comment", "config", "content", "data", "description", "env",
+    "environment", "input", "json", "parameter", "payload", "record", "script", "text", "value", "variable",
+];
+/// The last words of variables that only say which credential is meant, or where it is.
+const REFERENCES: &[&str] = &["arn", "endpoint", "id", "url"];
 
 /// The words that say which server a target connects to.
 #[rustfmt::skip]
@@ -146,6 +154,25 @@ pub fn is_secret_in_schemas(name: &str) -> bool {
 pub fn is_secret_in_code(name: &str) -> bool {
     holds_credential(name) && !has_last_word(name, METHODS)
         || is_secret_in_schemas(name) && !has_last_word(name, DESCRIPTIONS)
+}
+
+/// Whether an existing object's property or variable is kept out of the code that `extract` writes. A property named `key` is
+/// seldom a credential, but a variable such as `STRIPE_KEY` usually is.
+pub(crate) fn is_secret_in_objects(name: &str) -> bool {
+    let lower = name.to_ascii_lowercase();
+    let is_variable = name.contains('_') && name == name.to_ascii_uppercase();
+    holds_credential(name) && !has_last_word(name, METHODS)
+        || is_variable && is_secret_in_code(&lower) && !has_last_word(name, REFERENCES)
+}
+
+/// Whether a property holds free-form content, as `user_data` does and `content_type` does not.
+pub fn holds_content(name: &str) -> bool {
+    words(name).last().is_some_and(|word| with_singular(word).any(|word| CONTENTS.contains(&word)))
+}
+
+/// Whether a target's setting holds HTTP headers.
+pub fn holds_headers(name: &str) -> bool {
+    has_last_word(name, &["header", "headers"])
 }
 
 /// Whether a setting changes with each login, unless it [is an address](may_be_address). `key_vault_id` does not.

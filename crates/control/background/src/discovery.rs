@@ -9,7 +9,8 @@ use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::records::reaped::ReapedTargets;
-use formwork_commands::records::unmanaged::{UnmanagedDoc, records, withhold_content};
+use formwork_commands::records::unmanaged::{UnmanagedDoc, records};
+use formwork_commands::records::unmanaged_content::withhold_content;
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
     ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp,
@@ -51,7 +52,7 @@ pub struct FoundResource {
     pub native_id: NativeId,
     /// A suggested label. Declaring a resource with this label, or with the id as its label, imports the object.
     pub label: String,
-    /// Its properties, secrets masked.
+    /// Its properties, secrets and free-form content masked.
     pub properties: Json,
 }
 
@@ -279,7 +280,8 @@ impl Discovery {
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::from_discovered(target, found))
         {
-            withhold_content(&mut doc, self.services.catalog.hints());
+            let contents = self.services.catalog.hints().contents(&doc.type_name);
+            withhold_content(&mut doc, contents, &self.services.key);
             if nested.is_in_inner(&doc) || !doc.is_unmanaged(project, &mut scopes).await? {
                 continue;
             }
@@ -416,7 +418,6 @@ impl Discovery {
         docs: &[UnmanagedDoc],
     ) -> Result<(), ControlError> {
         let query = records(project, Some(target.label.as_str()));
-        let catalog = self.services.catalog.clone();
         let mut new: BTreeMap<String, (UnmanagedDoc, NewObject)> = BTreeMap::new();
         for doc in docs {
             let object = doc.record(project);
@@ -434,12 +435,9 @@ impl Discovery {
                         continue;
                     }
                 }
-                // Delete a record that is damaged, that this scan supersedes, or whose content must not be kept.
+                // Delete a record that is damaged, or that this scan supersedes.
                 let stored = reported(UnmanagedDoc::from_document(&record.id, &record.doc));
-                if new.contains_key(&record.id)
-                    || stored.is_none_or(|mut doc| {
-                        complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
-                    })
+                if new.contains_key(&record.id) || stored.is_none_or(|doc| complete.contains(&doc.type_name))
                 {
                     tx.delete(&record.id)?;
                 }

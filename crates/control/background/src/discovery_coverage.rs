@@ -117,6 +117,7 @@ mod tests {
             native_id: "r-1".into(),
             label: "route".to_owned(),
             properties: formwork_core_model::Stored::Plain(serde_json::json!({ "gateway_id": gateway })),
+            withheld: BTreeMap::new(),
             is_default,
         };
         let mut docs = [route("igw-1", false), route("igw-2", false)];

@@ -69,7 +69,7 @@ pub use run::handle::{Finished, OperationHandle};
 pub use run::hooks::{Ending, Hooks, NoHooks};
 pub use run::interrupted::{Neighbours, Resumption};
 pub use run::owner_name::{owner_id, server_of};
-pub use scope_record::{ScopeRecord, Standing};
+pub use scope_record::{ScopeRecord, Standing, config_digest};
 pub use secrets::find_by_digest::Recogniser;
 pub use secrets::quoted_parts::PartRedactor;
 pub use terraform::roots::DeclaredRoot;

@@ -320,7 +320,8 @@ fn sets_nothing(target: &Stored) -> bool {
     members.all(|(key, value)| value.is_null() || key.eq_ignore_ascii_case("type"))
 }
 
-fn config_digest(target: &Stored) -> String {
+/// The digest by which a pending scope recognises the configuration that it waits to see changed.
+pub fn config_digest(target: &Stored) -> String {
     sha256_hex(&canonical_bytes(&TargetView::new(target).comparable_config()))
 }
 

@@ -129,9 +129,13 @@ impl Target {
         self.secret_keys.iter().cloned().chain(connections.map(|(name, _)| vec![name.to_string()]))
     }
 
-    /// The configuration as it may be shown: its secret-typed values are secrets.
+    /// The configuration as it may be shown: its secret-typed values and those of its headers are secrets.
     pub(crate) fn shown_config(&self) -> Expr {
-        self.hidden_keys().fold(self.config.clone(), |config, keys| {
+        let mut config = self.config.clone();
+        for path in formwork_core_model::credentials::in_settings(&self.config) {
+            config.replace_plain(&path, |value| ExprLeaf::Secret(Secret::new(value)));
+        }
+        self.hidden_keys().fold(config, |config, keys| {
             changed_at(config, &keys.iter().map(String::as_str).collect::<Vec<_>>(), &hidden_strings)
         })
     }

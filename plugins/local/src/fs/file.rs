@@ -190,8 +190,8 @@ impl LocalType for FileType {
             return named_files(context, ids, page);
         }
         let mut listed = page_of(context, Kind::File, page)?;
-        // Give private files properties without content, so that discovery does not read and store it.
-        describe_owner_only(&context.root, &mut listed);
+        // Give private files properties without content, so that discovery does not read it.
+        describe_private(&context.root, &mut listed);
         Ok(listed)
     }
 }
@@ -232,19 +232,18 @@ fn named_files(context: &LocalContext, ids: &Json, page: Page<'_>) -> Result<Lis
     Ok(ListResult::detailed_page(files, None))
 }
 
-/// The permission of the group and of others to read a file.
-const READABLE: u32 = 0o044;
+/// The permission of others to read a file.
+const READABLE: u32 = 0o004;
 /// Their permission to enter a directory.
-const SEARCHABLE: u32 = 0o011;
+const SEARCHABLE: u32 = 0o001;
 
-/// Adds the properties of each owner-only file to a page. Like those of a secret file, they have no size and no digest.
+/// Adds the properties of each private file to a page. Like those of a secret file, they have no size and no digest.
 ///
-/// Discovery stores the properties that a list has instead of reading the file,
-/// and others can see what it stores.
-fn describe_owner_only(root: &Root, page: &mut ListResult) {
+/// Discovery takes the properties that a list has instead of reading the file, and `extract` then treats its content as a secret.
+fn describe_private(root: &Root, page: &mut ListResult) {
     for id in &page.native_ids {
         let Some(path) = path_of(id.as_str()) else { continue };
-        let Some(status) = owner_only(root, &path) else { continue };
+        let Some(status) = private_status(root, &path) else { continue };
         let mut shown = Map::new();
         show_location(&path, &mut shown);
         show_attributes(status, &mut shown);
@@ -252,8 +251,8 @@ fn describe_owner_only(root: &Root, page: &mut ListResult) {
     }
 }
 
-/// A file's status, if its own mode or that of a directory between it and the root keeps all other users out.
-fn owner_only(root: &Root, path: &FilePath) -> Option<Status> {
+/// A file's status, if its own mode or that of a directory between it and the root keeps other users out.
+fn private_status(root: &Root, path: &FilePath) -> Option<Status> {
     let mut directory = root.directory(&FilePath::root()).ok()?;
     let mut is_closed = false;
     for name in path.parent().names() {

@@ -61,13 +61,13 @@ impl ContentHint {
         self.properties.iter().chain(self.derived_keys())
     }
 
-    /// Whether the permissions among an object's attributes let only its owner read it.
-    pub fn is_owner_only(&self, attributes: &Stored) -> bool {
+    /// Whether the permissions among an object's attributes keep other users than its owner and its group from reading it.
+    pub fn is_private(&self, attributes: &Stored) -> bool {
         let bits = || {
             let mode = attributes.at(&Path::of([self.mode.as_deref()?]))?;
             u32::from_str_radix(mode.as_plain()?.as_str()?, 8).ok()
         };
-        bits().is_some_and(|bits| bits & 0o044 == 0)
+        bits().is_some_and(|bits| bits & 0o004 == 0)
     }
 }
 

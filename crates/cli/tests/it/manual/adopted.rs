@@ -137,7 +137,7 @@ fn comments_mark_a_cycle_of_foreign_keys_and_a_type_that_is_not_extracted() {
 }
 
 #[test]
-fn an_extract_names_the_objects_that_have_changed_since_their_discovery() {
+fn an_extract_has_the_objects_as_they_are_now() {
     let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
         return;
     };
@@ -147,7 +147,6 @@ fn an_extract_names_the_objects_that_have_changed_since_their_discovery() {
     );
     server.execute("blog", "ALTER ROLE reader CONNECTION LIMIT 3; DROP TABLE drafts");
     let written = home.run(&["extract", "--query", "managed:false"]).ok();
-    assert_eq!(written.stderr.matches("changed after it was discovered").count(), 1, "{}", written.stderr);
-    assert!(written.stderr.contains("`connectionLimit` changed"), "{}", written.stderr);
+    assert!(written.stdout.contains("connectionLimit = 3"), "{}", written.stdout);
     assert!(written.stdout.contains("posts") && !written.stdout.contains("drafts"), "{}", written.stdout);
 }

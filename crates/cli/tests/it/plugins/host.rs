@@ -145,17 +145,18 @@ fn a_root_above_the_data_directory_neither_writes_nor_discovers_it() {
     home.run(&["discover", "--target", "outer"]).ok();
     let found = ["inventory", "resources", "--query", "managed:false", "--output-consumer", "machine"];
     let found = home.run(&found).ok().stdout;
-    assert!(found.contains("content of open") && found.contains("\"own\""), "{found}");
-    for hidden in ["content of own", "nested/inner", "instance.key", "admin.token"] {
+    assert!(found.contains("\"open\"") && found.contains("\"own\""), "{found}");
+    for hidden in ["content of", "nested/inner", "instance.key", "admin.token"] {
         assert!(!found.contains(hidden), "{hidden}: {found}");
     }
 
     let _agent = home.agent();
     let extract = ["extract", "--output-schema", "json", "--query", "managed:false native_id:o*"];
     let written = home.run(&extract).ok().stdout;
-    assert!(written.contains("content of open") && written.contains("content of own"), "{written}");
+    assert!(written.contains("content of open") && written.contains("\"own\""), "{written}");
+    assert!(!written.contains("content of own"), "{written}");
     let lister = key_for(&home, &["stacks:ListStacks", "stacks:PlanStack"]);
-    let shown = home.run_with(&extract, &[("FORMWORK_TOKEN", &lister)]).ok().shown();
-    assert!(shown.contains("content of open") && !shown.contains("content of own"), "{shown}");
+    let shown = home.run_with(&extract, &[("FORMWORK_TOKEN", &lister)]).exits(1).shown();
+    assert!(!shown.contains("content of"), "{shown}");
     assert!(shown.contains("needs the right to apply at its target"), "{shown}");
 }

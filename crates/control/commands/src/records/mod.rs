@@ -13,4 +13,5 @@ pub mod reaped;
 pub mod selection;
 pub mod stacks;
 pub mod unmanaged;
+pub mod unmanaged_content;
 pub mod upstream;

@@ -2,8 +2,7 @@
 
 use super::reaped::reaped_targets;
 use formwork_core_model::{
-    ContentHint, NativeId, PluginHints, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName,
-    sha256_hex, target_stack,
+    NativeId, Path, ProjectId, ResourceDesired, Row, Stored, TargetName, TypeName, sha256_hex, target_stack,
 };
 use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_engine::Discovered;
@@ -17,7 +16,7 @@ use formwork_store_core::{
 };
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// The maximum number of records that one query lists.
 const MAX_RECORDS: usize = 1_000_000;
@@ -29,8 +28,11 @@ pub struct UnmanagedDoc {
     pub type_name: TypeName,
     pub native_id: NativeId,
     pub label: String,
-    /// The observed properties, with secrets as digests.
+    /// The observed properties, with secrets and free-form content as digests.
     pub properties: Stored,
+    /// The properties whose content was withheld, each with the paths of the secrets that the scan found in it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub withheld: BTreeMap<String, Vec<Path>>,
     /// Whether the cloud has created it by itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_default: bool,
@@ -43,9 +45,6 @@ pub async fn found_docs(services: &Services, project: &ProjectId) -> Result<Vec<
     let records = services.reader.objects(&records(project, None)).await?.items;
     let mut docs: Vec<UnmanagedDoc> = records.iter().map(UnmanagedDoc::read).collect::<Result<_, _>>()?;
     docs.retain(|doc| !reaped.contains(&doc.target));
-    for doc in &mut docs {
-        withhold_content(doc, services.catalog.hints());
-    }
     let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
     docs.sort_by_cached_key(key);
     Ok(docs)
@@ -87,6 +86,7 @@ impl UnmanagedDoc {
             native_id: found.native_id,
             label: found.label,
             properties: found.properties,
+            withheld: BTreeMap::new(),
             is_default: found.is_default,
         }
     }
@@ -104,7 +104,7 @@ impl UnmanagedDoc {
             .is_empty())
     }
 
-    /// Decodes a record. Pass it to [`withhold_content`] before showing its properties.
+    /// Decodes a record.
     pub fn read(record: &StoredObject) -> Result<Self, UnreadableRecord> {
         Self::from_document(&record.id, &record.doc)
     }
@@ -127,26 +127,6 @@ impl Record for UnmanagedDoc {
     fn links(&self) -> Vec<Link> {
         vec![at_target(self.target.as_str())]
     }
-}
-
-/// Removes each content that only the object's owner may read, and returns whether there was any. A plugin may list it
-/// all the same.
-pub fn withhold_content(doc: &mut UnmanagedDoc, hints: &PluginHints) -> bool {
-    let private =
-        hints.contents(&doc.type_name).iter().filter(|content| content.is_owner_only(&doc.properties));
-    let withheld: BTreeSet<&str> =
-        private.flat_map(ContentHint::revealing_keys).map(String::as_str).collect();
-    if withheld.is_empty() {
-        return false;
-    }
-    let mut members = doc.properties.members().unwrap_or_default();
-    let count = members.len();
-    members.retain(|(name, _)| !withheld.contains(&**name));
-    if members.len() == count {
-        return false;
-    }
-    doc.properties = Stored::object(members.into_iter().collect());
-    true
 }
 
 /// The id of the record of a found object.

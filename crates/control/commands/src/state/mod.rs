@@ -152,20 +152,19 @@ fn retained(mut row: Row) -> Row {
 
 /// Warns if forgetting a row would expose a secret in its object's content, such as the text of a file.
 ///
-/// The plugin got the content as plain text, so only this row records that it is secret. Without the row, discovery
-/// (the scan for unmanaged objects) in any project can read and store it. There is no warning if the object's Unix
-/// permissions let only its owner read it.
+/// The plugin got the content as plain text, so only this row records that it is secret. Without the row, discovery in any
+/// project stores its checksum, and `extract` writes it. There is no warning if the object's Unix permissions keep others out.
 fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     let object = row.current.as_ref()?;
     let is_secret =
         |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
     // A content hint names the properties that hold an object's content. `echo` is the provider's last response.
     let content = hints.contents(&object.type_name).iter().find(|content| {
-        content.property_paths().iter().any(is_secret) && !content.is_owner_only(&object.echo)
+        content.property_paths().iter().any(is_secret) && !content.is_private(&object.echo)
     })?;
     let noun = object.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
     let message = format!(
-        "`{}` has secret content, which discovery can show and store in any other project or state that reaches the {noun}",
+        "`{}` has secret content, which discovery can show as a checksum, and `extract` in full, in any other project or state that reaches the {noun}",
         row.label
     );
     let mut remedies = Vec::new();

@@ -5,9 +5,11 @@ mod patches;
 mod restore_reports;
 mod review_plans;
 mod reviews;
+mod scans;
 mod secrets;
 mod tasks;
 
+use formwork_commands::records::unmanaged::UnmanagedDoc;
 use formwork_core_model::setting_names::is_in_address;
 use formwork_core_model::{InstanceKey, Json};
 use formwork_deploy::shared::restore::ReportDoc;
@@ -35,6 +37,7 @@ impl Conversion for Migration {
             ReportDoc::TYPE,
             tasks::TYPE,
             eval_runs::TYPE,
+            UnmanagedDoc::TYPE,
         ];
         own.into_iter().chain(formwork_platform::migration::TYPES).collect()
     }
@@ -51,6 +54,11 @@ impl Conversion for Migration {
             tasks::TYPE => tasks::converted(tables, &object)?,
             eval_runs::TYPE => eval_runs::converted(object.doc.clone()),
             review_plans::TYPE => review_plans::converted(object.doc.clone()),
+            UnmanagedDoc::TYPE => match scans::converted(&object, key) {
+                Some(doc) => doc,
+                // A damaged record may hold content too, and the next scan replaces it.
+                None => return tables.delete_object(&object.id).map(drop),
+            },
             DISPLACEMENTS => displacements_of_places(object.doc.clone()),
             STACK_TYPE => return patches::mark_added_objects(tables, &object.id.as_str().into()),
             RUN_INDEX => return tables.delete_object(&object.id).map(drop),

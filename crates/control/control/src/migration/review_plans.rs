@@ -1,8 +1,11 @@
 //! Converts the plans that reviews show. Earlier releases named the other stacks that use a plan's values only in its
-//! warnings, so nothing tells whether a reader may know those names.
+//! warnings, so nothing tells whether a reader may know those names. They also showed the headers of targets.
 
-use formwork_core_model::Json;
+use formwork_core_model::reserved::SECRET_PLACEHOLDER;
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
+use formwork_core_model::{Expr, Json, credentials, mask};
 use formwork_reviews::hide_users_in_warnings;
+use serde_json::json;
 
 pub(super) const TYPE: &str = "review_plan";
 
@@ -10,13 +13,52 @@ pub(super) fn converted(mut answer: Json) -> Json {
     if answer.pointer("/plan/users").is_none() {
         hide_users_in_warnings(&mut answer);
     }
+    hide_credentials(&mut answer);
     answer
+}
+
+/// Masks the credentials in the whole properties of each target, and in both sides of a changed configuration.
+fn hide_credentials(part: &mut Json) {
+    let is_target = part.get(PLUGIN_NAMESPACE).is_some();
+    let is_change = part["name"] == CONFIG;
+    for item in part.as_array_mut().into_iter().flatten() {
+        hide_credentials(item);
+    }
+    for (key, member) in part.as_object_mut().into_iter().flatten() {
+        match key.as_str() {
+            CONFIG if is_target => replace_credentials(member, &mask()),
+            "before" | "after" if is_change => {
+                replace_credentials(member, &json!({ SECRET_PLACEHOLDER: null }))
+            }
+            _ => hide_credentials(member),
+        }
+    }
+}
+
+fn replace_credentials(config: &mut Json, placeholder: &Json) {
+    for path in credentials::in_settings(&Expr::Plain(config.clone())) {
+        if let Some(value) = path.get_mut(config) {
+            value.clone_from(placeholder);
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
+    #[test]
+    fn the_values_of_a_targets_headers_are_masked() {
+        let config =
+            json!({ "address": "consul.example", "header": [{ "name": "Cookie", "value": "sunshine" }] });
+        let change = json!({
+            "diff": { "desired": { "namespace": "C", "config": config } },
+            "properties": [{ "name": "config", "before": config, "after": config }],
+        });
+        let shown = converted(json!({ "plan": { "changes": [change] } })).to_string();
+        let counts = ["sunshine", "Cookie", "consul.example"].map(|text| shown.matches(text).count());
+        assert_eq!(counts, [0, 3, 3], "{shown}");
+    }
 
     #[test]
     fn a_warning_keeps_the_name_of_a_stack_only_if_the_plan_lists_its_users() {

@@ -24,7 +24,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-const BLOB: &str = "ACME::Store::Blob";
+pub(crate) const BLOB: &str = "ACME::Store::Blob";
 const KEYS: [&str; 5] = ["name", "text", "bytes", "secretText", "bits"];
 const PIN: &str = "pin-4711";
 
@@ -107,7 +107,7 @@ impl Catalog for BlobType {
     }
 }
 
-fn declared() -> PluginHints {
+pub(crate) fn declared() -> PluginHints {
     let mut hints = PluginHints::default();
     let content = ContentHint {
         properties: vec!["text".to_owned(), "bytes".to_owned()],
@@ -123,7 +123,7 @@ fn declared() -> PluginHints {
     hints
 }
 
-async fn world(hints: PluginHints, host: Option<HostAccess>) -> (World, Arc<MemStore>) {
+pub(crate) async fn world(hints: PluginHints, host: Option<HostAccess>) -> (World, Arc<MemStore>) {
     let clock = Arc::new(Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let provider = ScriptedPlugin::new("ACME", Cloud { id_property: Some("name"), ..Cloud::default() });
@@ -134,6 +134,7 @@ async fn world(hints: PluginHints, host: Option<HostAccess>) -> (World, Arc<MemS
     let plugins = PluginTypes {
         catalog: Some(Arc::new(BlobType(Arc::new(schema), capabilities, Discovery::default()))),
         hints: Arc::new(hints),
+        writer: Some(Arc::new(crate::scans::Properties)),
         served: vec![(Arc::new(Blobs(provider.clone())), vec![BLOB.into()])],
         ..PluginTypes::default()
     };
@@ -143,7 +144,7 @@ async fn world(hints: PluginHints, host: Option<HostAccess>) -> (World, Arc<MemS
 }
 
 /// A stack with these blobs, each labelled by its name, at a target with the stack's label.
-fn stack(label: &str, directory: impl AsRef<Path>, blobs: &[Json]) -> Json {
+pub(crate) fn stack(label: &str, directory: impl AsRef<Path>, blobs: &[Json]) -> Json {
     let resource = |blob: &Json| json!({ "Label": blob["name"], "Type": BLOB, "Stack": label, "Target": label, "Properties": blob });
     let schema = json!({
         "Identifier": "name", "Fields": KEYS, "Hints": {}, "Discoverable": true, "Extractable": true,
@@ -246,7 +247,7 @@ async fn forgetting_secret_content_warns_that_discovery_can_read_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn discovery_stores_no_private_content_and_nothing_of_a_nested_target() {
+async fn discovery_stores_no_checksum_of_private_content_and_nothing_of_a_nested_target() {
     let directory = tempfile::tempdir().unwrap();
     fs::create_dir(directory.path().join("nested")).unwrap();
     let (world, _) = world(declared(), None).await;
@@ -254,12 +255,13 @@ async fn discovery_stores_no_private_content_and_nothing_of_a_nested_target() {
     world.apply(stack("inner", directory.path().join("nested"), &[])).await.unwrap();
     let blob =
         |name: &str, bits: &str| json!({ "name": name, "bits": bits, "text": "a", "seal": "b", "length": 1 });
-    for (name, bits) in [("open", "0644"), ("own", "0600"), ("nested/theirs", "0644")] {
+    for (name, bits) in [("open", "0644"), ("own", "0640"), ("nested/theirs", "0644")] {
         world.cloud().objects.insert(name.into(), blob(name, bits));
     }
     let found = world.control.discovery.discover(&world.admin, None, Some("outer")).await.unwrap().found;
     let found: Vec<Json> = found.into_iter().map(|resource| resource.properties).collect();
-    assert_eq!(found, [blob("open", "0644"), json!({ "name": "own", "bits": "0600" })]);
+    let open = json!({ "name": "open", "bits": "0644", "text": mask(), "seal": "b", "length": 1 });
+    assert_eq!(found, [open, json!({ "name": "own", "bits": "0640", "text": mask() })]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,18 +4,18 @@ use formwork_core_model::{Json, Object, Path, Stored};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The properties that hold tags, as a map or as a list of `Key` and `Value`.
-const PROPERTIES: [&str; 3] = ["tags_all", "tags", "Tags"];
-
 /// Tags by key. Those with secret values are missing, so that no query can guess one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tags(BTreeMap<String, String>);
 
 impl Tags {
+    /// The properties that hold tags, as a map or as a list of `Key` and `Value`.
+    pub const PROPERTIES: [&str; 3] = ["tags_all", "tags", "Tags"];
+
     /// The tags in an object's properties.
     pub fn from_properties(properties: &Stored) -> Self {
         let mut tags = Self::default();
-        for property in PROPERTIES {
+        for property in Self::PROPERTIES {
             match properties.at(&Path::of([property])).as_ref().map(Stored::masked) {
                 Some(Json::Object(members)) => {
                     for (key, value) in &members {

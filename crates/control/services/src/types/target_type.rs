@@ -12,7 +12,7 @@ use formwork_core_model::target::{
 use formwork_core_model::{
     CheckContext, Diagnostic, ErrorCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part, Path,
     PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities, TypeName,
-    TypeRules, Visibility, sha256_hex,
+    TypeRules, Visibility, credentials, sha256_hex,
 };
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult,
@@ -107,11 +107,12 @@ impl TypeRules for TargetRules {
         });
     }
 
-    /// The configuration values whose keys look like credentials.
+    /// The configuration values that look like credentials, and those of headers.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let mut found = Vec::new();
         if let Some(config) = TargetView::new(properties).config() {
             collect_credentials(&config, &config_path(), &mut found);
+            found.extend(credentials::in_settings(&config).iter().map(|path| config_path().join(path)));
         }
         found
     }

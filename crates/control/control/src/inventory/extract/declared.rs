@@ -10,8 +10,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::shared::provisional_rows::provisional_row;
-use formwork_deploy::shared::secrets::former_secrets;
-use formwork_engine::ImportQuestion;
+use formwork_engine::{FormerSecrets, ImportQuestion};
 use formwork_forma_model::extract::{Linkable, Loss, ManagedObject, Origin, declare_parts_once};
 use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
@@ -24,6 +23,8 @@ impl Extractor {
         &self,
         principal: &Principal,
         project: &ProjectId,
+        rows: &[Row],
+        former: &FormerSecrets,
         input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let imports = |name| self.services.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
@@ -60,9 +61,6 @@ impl Extractor {
             .importer
             .import_in_place(caller, project, requests, &self.services.reader.rows(&stack).await?)
             .await?;
-        let rows = self.pipeline.locator.rows_of(project).await?;
-        let mut former = former_secrets::load(&*self.services.reader, project).await?;
-        former_secrets::add_managed(&mut former, &rows, self.services.catalog.hints());
         for (position, mut resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
             match answers.remove(&id(position)) {

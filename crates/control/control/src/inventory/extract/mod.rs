@@ -1,9 +1,8 @@
 //! Extracts existing resources: generates the code that declares them, as a forma or as a template.
 
-mod changed;
 mod declared;
-mod files;
 mod formation;
+mod live;
 mod output;
 mod selection;
 mod template;
@@ -24,16 +23,17 @@ use formwork_commands::template::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, ErrorCode, Json, Lifecycle, ProjectId, Row, Stored, TargetName,
-    name_problem, target_stack,
+    DeletionPolicy, ErrorCode, Json, Lifecycle, ProjectId, Row, Stored, TargetName, name_problem,
+    target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::{DriftFound, synced_drift};
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::secrets::former_secrets;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Imports, Loss, Observed,
-    Report, SecretsAs, Split, from_stored,
+    Report, SecretsAs, Split,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, stack_id};
@@ -147,7 +147,7 @@ impl Extractor {
     }
 
     /// Extracts the resources that the principal may see as a forma: managed ones as they were last applied, and
-    /// unmanaged ones as discovery read them. The output never contains secrets. A query that matches none of these
+    /// unmanaged ones as they are now. The output never contains secrets. A query that matches none of these
     /// may match a formation, which is extracted as a template.
     ///
     /// # Errors
@@ -195,9 +195,14 @@ impl Extractor {
             // The code is for the project that asks, if it has a lock file.
             let stacks = input.stacks.iter().map(|stack| stack_id(&project, &stack.label)).collect();
             self.pipeline.versions.adopt(stacks).await?;
-            self.report_changed(principal, &project, discovered, &mut input).await;
-            self.declare_found(principal, &project, &mut input).await?;
-            self.read_withheld_files(principal, &project, &mut input).await?;
+            if !discovered.is_empty() {
+                let rows = self.pipeline.locator.rows_of(&project).await?;
+                let mut former = former_secrets::load(&*self.services.reader, &project).await?;
+                former_secrets::add_managed(&mut former, &rows, self.services.catalog.hints());
+                self.read_found(principal, &project, discovered, &former, &mut input).await?;
+                self.declare_found(principal, &project, &rows, &former, &mut input).await?;
+                self.guard_content(principal, &project, &mut input).await?;
+            }
             self.add_targets(&project, &mut input).await?;
             // The caller may not see the targets, but `configs` still selects their API versions.
             input.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));
@@ -326,25 +331,19 @@ impl Extractor {
         Ok(())
     }
 
-    /// Adds the discovered objects that are still unmanaged. Returns their stored properties, by their positions in the input.
+    /// Adds the discovered objects that are still unmanaged. Returns their records, by their positions in the input.
     async fn add_unmanaged(
         &self,
         project: &ProjectId,
         found: Vec<UnmanagedDoc>,
         input: &mut ExtractInput,
-    ) -> Result<BTreeMap<usize, Stored>, ControlError> {
+    ) -> Result<BTreeMap<usize, UnmanagedDoc>, ControlError> {
         let mut discovered = BTreeMap::new();
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         for doc in found {
             if doc.is_unmanaged(project, &mut scopes).await? {
-                let properties = match self.services.catalog.get(&doc.type_name) {
-                    Some(rules) => from_stored(&formwork_planner::without_system_members(
-                        rules.schema(),
-                        &doc.properties,
-                    )),
-                    None => from_stored(&doc.properties),
-                };
-                discovered.insert(input.resources.len(), doc.properties);
+                let properties = self.declarable(&doc.type_name, &doc.properties);
+                discovered.insert(input.resources.len(), doc.clone());
                 input.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
                     type_name: doc.type_name,

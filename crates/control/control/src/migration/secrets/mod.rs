@@ -11,6 +11,7 @@ use formwork_core_model::{
     Catalog as _, Digest, InstanceKey, Json, Object, OpenIntent, Path, Row, SecretKeeping, SlotId, Stored,
     StoredLeaf, Tree, TypeCapabilities, TypeName, digest_of, is_target_stack, secret_paths_of,
 };
+use formwork_engine::config_digest;
 use formwork_platform::Platform;
 use formwork_store_core::backend::{StoreResult, Tables};
 use formwork_store_core::{Concealment, PastRecord, StoredFacts};
@@ -30,12 +31,6 @@ impl Concealment for ClearSecrets {
         if row.type_name.as_str() == shapes::FILE && self.facts.referred.contains(&row.id) {
             return Ok(false);
         }
-        // The pending scope of a target takes effect as soon as its configuration looks different.
-        if row.is_target()
-            && tables.object(&format!("scp_{}", row.id))?.is_some_and(|scope| !scope.doc["next"].is_null())
-        {
-            return Ok(false);
-        }
         let before = row.clone();
         if !self.conceal_objects(row) {
             return Ok(false);
@@ -44,6 +39,7 @@ impl Concealment for ClearSecrets {
             self.redact(&mut failure.message);
         }
         self.keep_marks(&before, row);
+        keep_pending_scope(tables, &before, row)?;
         for (slot, plaintext) in new_slots(&before, row) {
             let place = format!("row:{}:{slot}", row.id);
             let sealed = self.key.seal(place.as_bytes(), plaintext.to_string().as_bytes());
@@ -70,11 +66,16 @@ impl ClearSecrets {
 
     /// Conceals the secrets in a row's objects and in its open call.
     fn conceal_objects(&mut self, row: &mut Row) -> bool {
+        let mut has_changed = false;
         // A connection string is secret only as a literal in a forma.
         if row.is_target() && !(is_target_stack(&row.stack) && row.references.is_empty()) {
-            return false;
+            let of_objects = row.current.iter_mut().chain(&mut row.deposed).map(|object| &mut object.sent);
+            for sent in of_objects.chain(row.intent.iter_mut().map(|intent| &mut intent.sent)) {
+                let paths = shapes::find_in_settings(&sent.masked());
+                has_changed |= self.conceal_sent(&row.type_name, sent, &paths);
+            }
+            return has_changed;
         }
-        let mut has_changed = false;
         for object in row.current.iter_mut().chain(&mut row.deposed) {
             has_changed |= self.conceal_object(object);
         }
@@ -165,6 +166,17 @@ impl ClearSecrets {
         let of_platform = Platform::catalog().get(type_name).map(|rules| rules.capabilities().clone());
         of_platform.or_else(|| Some(self.facts.first_types.get(type_name)?.capabilities.clone()))
     }
+}
+
+/// Keeps the pending scope of a target waiting. It would take effect as soon as the configuration looks different.
+fn keep_pending_scope(tables: &mut dyn Tables, before: &Row, row: &Row) -> StoreResult<()> {
+    let (Some(earlier), Some(object)) = (&before.current, &row.current) else { return Ok(()) };
+    let Some(mut scope) = tables.object(&format!("scp_{}", row.id))? else { return Ok(()) };
+    if scope.doc["next"]["after"] != config_digest(&earlier.sent) {
+        return Ok(());
+    }
+    scope.doc["next"]["after"] = config_digest(&object.sent).into();
+    tables.update_object(&scope)
 }
 
 /// The slots that a row has gained, with their plaintexts.

@@ -1,8 +1,8 @@
 //! Finds the secrets that earlier releases stored in the clear, by their places in a resource's properties.
 
 use formwork_core_model::setting_names::is_connection_string;
-use formwork_core_model::target::{CONFIG, is_target};
-use formwork_core_model::{Catalog as _, Expr, Json, Path, Schema, TypeName, mask};
+use formwork_core_model::target::{CONFIG, config_path, is_target};
+use formwork_core_model::{Catalog as _, Expr, Json, Path, Schema, TypeName, credentials, mask};
 use formwork_planner::is_write_only;
 use formwork_platform::Platform;
 
@@ -17,6 +17,7 @@ pub(super) fn find_paths(type_name: &TypeName, first_schema: Option<&Schema>, ma
         return names
             .filter(|name| is_connection_string(name))
             .map(|name| Path::of([CONFIG, name]))
+            .chain(find_in_settings(masked))
             .collect();
     }
     if type_name.as_str() == FILE {
@@ -33,6 +34,12 @@ pub(super) fn find_paths(type_name: &TypeName, first_schema: Option<&Schema>, ma
         let property: Path = path.segments().iter().take(1).cloned().collect();
         is_write_only(schema, path) && !is_write_only(schema, &property)
     })
+}
+
+/// The paths of the headers and other unmarked credentials in a target's masked properties.
+pub(super) fn find_in_settings(masked: &Json) -> Vec<Path> {
+    let paths = credentials::in_settings(&Expr::Plain(masked[CONFIG].clone()));
+    paths.iter().map(|path| config_path().join(path)).collect()
 }
 
 /// The paths of the strings in the value at `at` that `is_wanted` accepts.

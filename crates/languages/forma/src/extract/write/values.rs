@@ -8,7 +8,7 @@ use super::tree::{ClassName, Code, Member, MemberKind, Piece};
 use super::{Loss, Observed, ObservedLeaf, SecretsAs};
 use crate::extract::{Alternative, Kind, TypeShape};
 use formwork_core_model::Json;
-use formwork_core_model::setting_names::{is_connection_string, is_sealed_in_targets};
+use formwork_core_model::setting_names::{holds_headers, is_connection_string, is_sealed_in_targets};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -286,6 +286,7 @@ impl ValueWriter<'_, '_> {
         let is_implied = at.secret
             || at.write_only
             || is_setting && self.path.last().is_some_and(|key| is_sealed_in_targets(key))
+            || is_setting && self.path.iter().any(|key| holds_headers(key))
             || is_setting
                 && matches!(&self.path[..], [outer, key] if outer == "Config" && is_connection_string(key));
         // A type without a secret form can still carry one inside `formae.embed`.
