@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 /// The parts of an object's record that a step does not take from its call. `None` stands for no value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RecordedValues {
+    /// The paths of the [added values](crate::reserved::ADDED) that its update removes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<Path>,
     /// The parts of [`Object::sent`].
     pub sent: Vec<(Path, Option<Stored>)>,
     /// The parts of [`Object::echo`].

@@ -55,6 +55,8 @@ pub const REPORT: &str = "$report";
 pub const FIND_EXISTING: &str = "$findExisting";
 /// The member beside it which says that the plan has just been shown, so that its answer still holds.
 pub const AS_SHOWN: &str = "$asShown";
+/// The member of an update's prior properties with the entries of [`ADDED`] that it must remove.
+pub const REMOVED: &str = "$removed";
 /// The member of a create's properties that says which existing objects it [may overwrite](crate::Overwrites).
 pub const OVERWRITES: &str = "$overwrites";
 /// The member of a write's properties with the paths of private copies, by the [properties](crate::PluginHints::add_upload)
@@ -73,7 +75,7 @@ pub const TARGET_ADDRESS: &str = "$address";
 /// In the declaration of an unmanaged object, repeats the warning that declaring it so would replace the object.
 pub const REPLACEMENT: &str = "$replacement";
 /// Lists the values that others have added to an object, and that its properties leave out. Each entry has a `path` and a
-/// `value`. They are drift. An update removes those that it finds in its prior properties.
+/// `value`. They are drift.
 pub const ADDED: &str = "$added";
 /// Names the objects that have changed since this one copied values from them, each with `true` for each of those fields.
 pub const CHANGED_SOURCES: &str = "$changedSources";

@@ -119,7 +119,10 @@ impl CallBuilder<'_> {
                 let sent = still_owned(&surely_sent(object, schema), &prepared.sent, ownership);
                 CallKind::Update {
                     native_id: object.native_id.clone(),
-                    prior: prepared.observed.unwrap_or_else(|| object.echo.clone()),
+                    prior: formwork_planner::with_removals(
+                        step,
+                        prepared.observed.unwrap_or_else(|| object.echo.clone()),
+                    ),
                     sent: self.values.removable(step, object, sent),
                     written: still_owned(&object.sent, &prepared.sent, ownership),
                     is_certain: object.certainty == Certainty::Certain,

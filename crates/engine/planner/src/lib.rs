@@ -49,7 +49,7 @@ pub use change::{
 };
 pub use change::{ContentChange, WrittenValues, changed_attributes, keep_applied_content};
 pub use change::{PatchMark, PatchedProperty, without_defaults};
-pub use change::{added_values, dropped_message, missing_properties};
+pub use change::{added_values, dropped_message, missing_properties, with_removals};
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};

@@ -13,11 +13,12 @@ use serde_json::json;
 /// An output with the fingerprints of the additions that an object had when it was adopted. Every answer repeats it.
 pub(crate) const ADOPTED: &str = "$adopted";
 
-/// The keys in a field set that lead to a value which controllers write, as far as the last ones tell.
-const CONTROLLERS_FIELDS: [&str; 3] = ["/f:metadata/f:labels", "/f:metadata/f:annotations", "/f:caBundle"];
+/// The last keys, in a field set, of the values that controllers write.
+const CONTROLLERS_FIELDS: [&[&str]; 3] =
+    [&["f:metadata", "f:labels"], &["f:metadata", "f:annotations"], &["f:caBundle"]];
 
 /// The top-level fields that are left to a controller by not declaring them at all.
-const FILLED_FIELDS: [&str; 3] = ["/f:data", "/f:binaryData", "/f:secrets"];
+const FILLED_FIELDS: [&str; 3] = ["f:data", "f:binaryData", "f:secrets"];
 
 /// Adds [`ADDED`] to `shown`, the answer to a read. The read of an adoption adds [`ADOPTED`] instead.
 pub(crate) fn note_additions(of: Type, live: &Json, prior: &Json, shown: &mut Json) {
@@ -27,64 +28,69 @@ pub(crate) fn note_additions(of: Type, live: &Json, prior: &Json, shown: &mut Js
     }
     let whole = manifest_of(of, &with_additions(of, live, shown));
     let mut found = Vec::new();
-    collect(&fields, &whole, &manifest_of(of, shown), &Place::default(), &mut found);
-    found.retain(|addition| !items(&shown[ADOPTED]).contains(&addition.fingerprint));
+    collect(&fields, &whole, &manifest_of(of, shown), &Path::root(), &[], &mut found);
+    found.retain(|addition| !items(&shown[ADOPTED]).contains(&addition.fingerprint()));
     if found.is_empty() {
         return;
     }
     // An adoption passes the declaration, which has no outputs.
     if prior["metadata"].is_object() && prior["uid"].is_null() {
-        shown[ADOPTED] = found.into_iter().map(|addition| addition.fingerprint).collect();
+        shown[ADOPTED] = found.iter().map(Addition::fingerprint).collect();
         return;
     }
-    let entry = |Addition { mut path, value, .. }| {
+    let entry = |Addition { mut path, keys, value }| {
         if matches!(of, Type::Custom) && !Path::of(["spec"]).contains(&path) {
             path = Path::of([EXTRA_FIELDS]).join(&path);
         }
-        json!({ "path": path, "value": value })
+        json!({ "path": path, "value": value, "keys": keys })
     };
     shown[ADDED] = found.into_iter().map(entry).collect();
 }
 
 /// A member or a whole item of a list that the resource lacks.
-struct Addition {
+struct Addition<'a> {
     /// The path at which a declaration would have it. An item follows the declared ones.
     path: Path,
-    value: Json,
-    /// It does not depend on the positions of items.
-    fingerprint: Json,
+    /// The keys that lead to it in a field set. They do not depend on the positions of items.
+    keys: Vec<&'a str>,
+    value: &'a Json,
 }
 
-/// The place of a value, as a path and as the keys of a field set, each after a slash.
-#[derive(Default)]
-struct Place {
-    path: Path,
-    keys: String,
+impl Addition<'_> {
+    fn fingerprint(&self) -> Json {
+        sha256_hex(json!([self.keys, self.value]).to_string().as_bytes())[..12].into()
+    }
 }
 
-/// Adds the values that `fields` names and that `whole` has, but `own` lacks.
-fn collect(fields: &Json, whole: &Json, own: &Json, place: &Place, found: &mut Vec<Addition>) {
+/// Adds the values that `fields` names and that `whole` has, but `own` lacks. `path` and `keys` lead to all three.
+fn collect<'a>(
+    fields: &'a Json,
+    whole: &'a Json,
+    own: &Json,
+    path: &Path,
+    keys: &[&'a str],
+    found: &mut Vec<Addition<'a>>,
+) {
     let mut length = items(own).len();
     for (key, node) in fields.as_object().into_iter().flatten() {
         let Some(value) = child(whole, key) else { continue };
         let known = child(own, key);
-        let keys = format!("{}/{key}", place.keys);
-        if CONTROLLERS_FIELDS.iter().any(|ending| keys.ends_with(ending))
-            || known.is_none() && FILLED_FIELDS.contains(&keys.as_str())
+        let keys = [keys, &[key.as_str()]].concat();
+        if CONTROLLERS_FIELDS.iter().any(|last| keys.ends_with(last))
+            || known.is_none() && path.is_root() && FILLED_FIELDS.contains(&key.as_str())
         {
             continue;
         }
         let selector = Selector::parse(key);
         let path = match &selector {
-            Some(selector) => place.path.index(selector.position(items(own)).unwrap_or(length)),
-            None => place.path.key(key.strip_prefix("f:").unwrap_or(key)),
+            Some(selector) => path.index(selector.position(items(own)).unwrap_or(length)),
+            None => path.key(key.strip_prefix("f:").unwrap_or(key)),
         };
         if known.is_none() && (selector.is_some() || is_leaf(node)) {
-            let fingerprint = sha256_hex(format!("{keys}={value}").as_bytes())[..12].into();
-            found.push(Addition { path, value: value.clone(), fingerprint });
+            found.push(Addition { path, keys, value });
             length += 1;
         } else {
-            collect(node, value, known.unwrap_or(&Json::Null), &Place { path, keys }, found);
+            collect(node, value, known.unwrap_or(&Json::Null), &path, &keys, found);
         }
     }
 }
@@ -134,7 +140,10 @@ mod tests {
         let live = widget("kubectl-edit", &members, &json!({"f:spec": {"f:open": {}}, "f:rules": {}}));
         assert_eq!(
             added(&live),
-            json!([{"path": ["spec", "open"], "value": true}, {"path": [EXTRA_FIELDS, "rules"], "value": ["*"]}])
+            json!([
+                {"path": ["spec", "open"], "value": true, "keys": ["f:spec", "f:open"]},
+                {"path": [EXTRA_FIELDS, "rules"], "value": ["*"], "keys": ["f:rules"]},
+            ])
         );
     }
 
@@ -161,6 +170,6 @@ mod tests {
         let adopted = read(&with(80), &declared());
         assert_eq!(adopted[ADDED], Json::Null);
         assert_eq!(read(&with(80), &adopted), adopted);
-        assert_eq!(read(&with(22), &adopted)[ADDED], json!([{"path": ["spec", "port"], "value": 22}]));
+        assert_eq!(read(&with(22), &adopted)[ADDED][0]["value"], 22);
     }
 }

@@ -5,8 +5,9 @@
 //! changes the object in one step.
 
 use super::fields::{MANAGER, child, entries, is_leaf, is_ours, merge};
-use super::{is_secret, secret_keys};
+use super::{is_secret, items, secret_keys, text};
 use formwork_core_model::Json;
+use formwork_core_model::reserved::REMOVED;
 use serde_json::{Map, json};
 
 /// Collections that several managers contribute to. When one is no longer declared, only the known entries go.
@@ -55,6 +56,9 @@ pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Js
     // A count that an autoscaler has set through `/scale` stays its own.
     for entry in entries.iter_mut().filter(|entry| !is_ours(entry) && entry["subresource"].is_null()) {
         if let Some(fields) = entry.get_mut("fieldsV1").and_then(Json::as_object_mut) {
+            for addition in items(&prior[REMOVED]) {
+                merge(&mut taken, &take_at(fields, items(&addition["keys"])).unwrap_or_default());
+            }
             merge(&mut taken, &take(fields, &prior, desired).into());
         }
     }
@@ -74,6 +78,18 @@ pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Js
         })),
     }
     Some(entries)
+}
+
+/// Removes from a field set, and returns, the field that some keys lead to, with the parents that have no other child.
+fn take_at(fields: &mut Map<String, Json>, keys: &[Json]) -> Option<Json> {
+    let (key, rest) = keys.split_first()?;
+    let key = text(key);
+    let node = fields.get_mut(key)?;
+    let mut taken = if rest.is_empty() { json!({}) } else { take_at(node.as_object_mut()?, rest)? };
+    if rest.is_empty() || is_leaf(node) {
+        merge(&mut taken, &fields.shift_remove(key)?);
+    }
+    Some(json!({ key: taken }))
 }
 
 /// Removes from a field set, and returns, what `prior` has and `desired` lacks.

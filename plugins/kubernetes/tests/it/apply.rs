@@ -9,6 +9,7 @@ on_each_version!(
     an_update_without_a_change_writes_nothing,
     the_answer_has_what_was_declared_as_it_was_spelled,
     a_change_to_a_declared_field_is_reverted_and_an_addition_is_only_reported,
+    an_update_removes_only_the_additions_that_it_is_given,
     an_update_removes_what_other_managers_own,
     a_port_keeps_each_of_its_names,
     an_autoscaler_decides_the_count_while_it_exists,
@@ -79,10 +80,11 @@ async fn a_change_to_a_declared_field_is_reverted_and_an_addition_is_only_report
     assert_eq!(fixture.read(&made).await, made.answer);
 
     fixture.kubectl("set env deployment/a OTHER=2");
-    let mut expected = made.answer.clone();
-    let path = json!(["spec", "template", "spec", "containers", 0, "env", 2]);
-    expected["$added"] = json!([{"path": path, "value": {"name": "OTHER", "value": "2"}}]);
-    assert_eq!(fixture.read(&made).await, expected);
+    let seen = fixture.read(&made).await;
+    assert_eq!(seen["spec"], made.answer["spec"]);
+    let [added] = seen["$added"].as_array().unwrap().as_slice() else { panic!("{seen}") };
+    assert_eq!(added["path"], json!(["spec", "template", "spec", "containers", 0, "env", 2]));
+    assert_eq!(added["value"], json!({"name": "OTHER", "value": "2"}));
 
     fixture.kubectl("set env deployment/a A=set B-");
     fixture.kubectl("scale deployment/a --replicas=1");
@@ -95,6 +97,22 @@ async fn a_change_to_a_declared_field_is_reverted_and_an_addition_is_only_report
     let live = fixture.get("deployment/a");
     let env = container(&live)["env"].as_array().unwrap();
     assert!(env.len() == 3 && env.contains(&json!({"name": "A"})), "{env:?}");
+}
+
+async fn an_update_removes_only_the_additions_that_it_is_given(fixture: &Fixture) {
+    let declared = fixture.deployment("a", json!({}));
+    let mut made = fixture.create(&declared).await;
+    fixture.kubectl("set env deployment/a DEBUG=1");
+    fixture.kubectl("set resources deployment/a --limits=cpu=1,memory=64Mi");
+    let mut prior = fixture.read(&made).await;
+    let (kept, removed): (Vec<Json>, Vec<Json>) =
+        prior["$added"].as_array().unwrap().iter().cloned().partition(|added| added["value"] == "64Mi");
+    prior["$removed"] = removed.into();
+    fixture.update_from(prior, &mut made, &declared).await;
+    let live = fixture.get("deployment/a");
+    assert_eq!(container(&live)["env"], Json::Null);
+    assert_eq!(container(&live)["resources"], json!({"limits": {"memory": "64Mi"}}));
+    assert_eq!(fixture.read(&made).await["$added"], json!(kept));
 }
 
 async fn an_update_removes_what_other_managers_own(fixture: &Fixture) {

@@ -197,10 +197,14 @@ impl Fixture {
 
     /// Updates as the engine does: with a fresh read as the prior properties.
     pub(crate) async fn update(&self, made: &mut Made, properties: &Json) {
+        self.update_from(self.read(made).await, made, properties).await;
+    }
+
+    pub(crate) async fn update_from(&self, prior_properties: Json, made: &mut Made, properties: &Json) {
         let request = UpdateRequest {
             resource_type: made.type_name.clone(),
             native_id: made.id.clone(),
-            prior_properties: self.read(made).await,
+            prior_properties,
             desired_properties: Secret::new(properties.clone()),
             patch_document: Secret::new(json!([])),
             target_config: self.config(),

@@ -28,7 +28,8 @@ mod unread;
 mod unready;
 
 pub use absorb::unabsorbed;
-pub use added::added_values;
+pub(crate) use added::removing;
+pub use added::{added_values, with_removals};
 pub use changed_secrets::{changed_inner_secrets, changed_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
 pub use content::{ContentChange, keep_applied_content};

@@ -5,7 +5,7 @@
 use super::{PendingChange, ResourcePlanner, kept_paths};
 use crate::change::{
     ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, as_configured, merge, merge_base,
-    merged_into_existing,
+    merged_into_existing, removing,
 };
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::setting_links;
@@ -87,6 +87,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 || self.obstacles.overlap(self.index, object))
         {
             decision = ChangeDecision::Update { patch: Vec::new() };
+        }
+        if let Some((recorded, seen)) = case.resource().handling.recorded.as_ref().zip(case.observed()) {
+            decision = removing(decision, seen, &recorded.removed);
         }
         self.checks().warn_taken_as_given(case, &existing, &properties, &decision);
         let decision = self.checks().note_dropped_defaults(case, &existing, &properties, decision);
