@@ -4,16 +4,16 @@
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
 use super::ApplyForma;
-use formwork_core_model::group::{RESOURCES, destroyed_objects, inner_addresses, is_root};
+use formwork_core_model::group::{destroyed_objects, inner_addresses, is_root};
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, OMITTED_SECRETS, ObjectAction,
-    Observation, Path, Plan, Planned, PlannedLeaf, Ref, RefPath, RefTarget, ResourceKind, Row, RowId, RowRef,
-    Secret, Step, Stored, Tree, mask, report,
+    Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, ObjectAction, Observation, Path, Plan,
+    Planned, PlannedLeaf, Ref, RefPath, RefTarget, ResourceKind, Row, RowId, RowRef, Secret, Step, Stored,
+    Tree, mask, report,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::secrets::attributes::{mask_checksums, shown_inner_attributes};
+use formwork_deploy::shared::secrets::attributes::{mask_checksums, with_omitted_secrets};
 use formwork_forma_model::Forma;
 use formwork_forma_model::plan_export::{
     ExistingObject, Expression, Operands, PlanSnapshot, PlannedAction, PlannedResource,
@@ -182,13 +182,8 @@ impl<'a> SnapshotBuilder<'a> {
                 None
             };
             let mut stored =
-                shown_inner_attributes(response, address, self.catalog.hints()).unwrap_or_default();
+                with_omitted_secrets(response, address, self.catalog.hints()).unwrap_or_default();
             self.prepared.stack_secrets.conceal(&mut stored);
-            let omitted = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, address]));
-            if let (Json::Object(shown), Some(omitted)) = (&mut stored, omitted.and_then(|all| all.members()))
-            {
-                shown.extend(omitted.into_iter().map(|(name, _)| (name.to_string(), mask())));
-            }
             (address.to_owned(), ExistingObject { stored, removal })
         };
         inner_addresses(response).into_iter().map(member).collect()

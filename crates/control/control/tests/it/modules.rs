@@ -66,6 +66,9 @@ impl Runner {
         if let Some(kind) = declared["name"].as_str().filter(|name| name.starts_with("aws_")) {
             properties[RESOURCES][format!("{kind}.this")] = json!({ "bucket": "site" });
         }
+        if declared["name"] == "identified" {
+            properties[RESOURCES][BUCKET]["id"] = "bucket-1".into();
+        }
         if declared["name"] == "sealed" {
             properties["$selfContained"] = true.into();
         }

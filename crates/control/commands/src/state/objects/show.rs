@@ -6,11 +6,11 @@ use crate::formae::State;
 use crate::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_core_model::group::{Edit, RESOURCES};
-use formwork_core_model::{ErrorCode, NativeId, Path, ProjectId, Stored, mask, omitted_secrets};
+use formwork_core_model::group::{Edit, inner_addresses};
+use formwork_core_model::{ErrorCode, NativeId, ProjectId, Stored};
 use formwork_deploy::authorise::{Effects, Purpose};
 use formwork_deploy::import::group_edits::EditContext;
-use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;
+use formwork_deploy::shared::secrets::attributes::with_omitted_secrets;
 use formwork_engine::EditQuestion;
 use formwork_identity::Principal;
 use formwork_rules::{ObjectAddress, shell_word};
@@ -108,13 +108,7 @@ pub fn entry_of(
         )));
     };
 
-    // The response omits secret attributes. Show their names, with masks.
-    let omitted = omitted_secrets(response).and_then(|all| all.at(&Path::of([RESOURCES, address.as_str()])));
-    let names = omitted.and_then(|omitted| omitted.members()).unwrap_or_default();
-    let mut attributes = shown_inner_attributes(response, address, catalog.hints()).unwrap_or_default();
-    if let Some(members) = attributes.as_object_mut() {
-        members.extend(names.into_iter().map(|(name, _)| (name.to_string(), mask())));
-    }
+    let attributes = with_omitted_secrets(response, address, catalog.hints()).unwrap_or_default();
     let object =
         StateObject { address: address.clone(), native_id: attributes["id"].as_str().map(NativeId::new) };
     Ok(StateEntry { attributes: Some(attributes), ..object.entry_in(entry(named.group)) })
@@ -122,16 +116,14 @@ pub fn entry_of(
 
 /// The addresses of the objects in a response that a selector stands for. A deposed one counts only if no current one does.
 fn selected(response: &Stored, selector: &ObjectAddress) -> Vec<String> {
-    let members =
-        response.at(&Path::of([RESOURCES])).and_then(|objects| objects.members()).unwrap_or_default();
     let mut current = Vec::new();
     let mut deposed = Vec::new();
-    for (text, _) in members {
-        let Some(address) = ObjectAddress::parse(&text).filter(|address| selector.selects(address)) else {
+    for text in inner_addresses(response) {
+        let Some(address) = ObjectAddress::parse(text).filter(|address| selector.selects(address)) else {
             continue;
         };
         let list = if address.deposed.is_some() { &mut deposed } else { &mut current };
-        list.push(text.to_string());
+        list.push(text.to_owned());
     }
     if current.is_empty() { deposed } else { current }
 }

@@ -1,7 +1,9 @@
-//! Who sees the objects of a call, and how they are named.
+//! Who sees the objects of a call, how they are named, and who approves their changes.
 
-use super::{BUCKET, Server};
-use formwork_control::{BlameQuery, CommandQuery, HistoryFilter, Proposal, ResourceFilter, Submission};
+use super::{BUCKET, GROUP_TYPES, SINGLE, Server};
+use formwork_control::{
+    BlameQuery, CommandQuery, HistoryFilter, Proposal, Requirement, ResourceFilter, Submission,
+};
 use formwork_core_model::{ErrorCode, Json};
 use formwork_model::module_call::MODULE_TYPE;
 use serde_json::json;
@@ -59,5 +61,38 @@ async fn a_status_lists_objects_only_for_those_who_may_plan_their_stack() {
         let updates = control.operations.command(principal, &id).await.unwrap().updates.unwrap();
         let listed = updates.iter().filter(|update| update.is_listed);
         assert_eq!(listed.filter_map(|update| update.address.as_deref()).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guarded_stack_that_names_an_object_of_a_call_approves_a_change_of_its_safeguard() {
+    for (used, expected) in [("bucket-1", &["a", "b"][..]), ("unrelated", &["a"])] {
+        let mut server = Server::allowing(MODULE_TYPE, &["*"]).await;
+        server.apply(&server.admin, ("a", "identified"), &[]).await.unwrap();
+        let mut protected = server.forma(("a", "identified"));
+        protected["Resources"][0]["Protect"] = true.into();
+        server.type_name = SINGLE;
+        server.apply(&server.admin, ("b", used), &[]).await.unwrap();
+        let reviews = &server.control.reviews;
+        for stack in ["a", "b"] {
+            reviews.require(&server.admin, None, stack, Requirement::default()).await.unwrap();
+        }
+
+        let proposal = Proposal::Apply(server.request_of(protected));
+        let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+        let review = reviews.submit(&server.admin, submission, |_| Json::Null).await.unwrap();
+
+        assert_eq!(review.stacks, expected, "{used}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_kind_of_group_shows_its_objects_without_the_marks_for_the_planner() {
+    for type_name in GROUP_TYPES {
+        let server = Server::allowing(type_name, &["*"]).await;
+        server.apply(&server.admin, ("a", "sealed"), &[]).await.unwrap();
+        let shown = server.control.state.entries(&server.admin, None, None, Some("a")).await.unwrap();
+        let expected = json!({ "resources": { BUCKET: { "name": "sealed" } } });
+        assert_eq!(shown[0].attributes, Some(expected), "{type_name}");
     }
 }

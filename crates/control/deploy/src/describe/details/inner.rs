@@ -2,12 +2,12 @@
 
 use super::PropertyChange;
 use super::provider::{is_computed, put};
-use crate::shared::secrets::attributes::shown_inner_attributes;
-use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, RESOURCES, is_state_only};
+use crate::shared::secrets::attributes::with_omitted_secrets;
+use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, is_state_only};
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_core_model::{
-    Action, Digest, InstanceKey, Json, OMITTED_SECRETS, Observation, Path, Plan, Planned, PlannedLeaf,
-    PluginHints, Row, Segment, SourceRange, Step, Stored, StoredLeaf, Tree, digest_of, mask,
+    Action, Digest, InstanceKey, Json, Observation, Path, Plan, Planned, PlannedLeaf, PluginHints, Row,
+    Segment, SourceRange, Step, Stored, StoredLeaf, Tree, digest_of, mask,
 };
 use std::sync::Arc;
 
@@ -114,7 +114,7 @@ pub(super) fn add_deleted(
 ) {
     let Some(response) = last_response(row, observed) else { return };
     for change in changes.iter_mut().filter(|change| change.action == InnerAction::Delete) {
-        let Some(Json::Object(mut attributes)) = shown_inner_attributes(response, &change.address, hints)
+        let Some(Json::Object(mut attributes)) = with_omitted_secrets(response, &change.address, hints)
         else {
             continue;
         };
@@ -123,10 +123,6 @@ pub(super) fn add_deleted(
         }
         if change.id.is_some() {
             attributes.shift_remove("id");
-        }
-        let omitted = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, change.address.as_str()]));
-        for (name, _) in omitted.and_then(|omitted| omitted.members()).unwrap_or_default() {
-            attributes.insert(name.to_string(), mask());
         }
         attributes.sort_keys();
         for (name, value) in attributes {

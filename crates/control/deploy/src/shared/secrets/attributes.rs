@@ -18,8 +18,8 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
         members.shift_remove(APPLIED_CONTENT);
         members.shift_remove(TARGET_ADDRESS);
         members.shift_remove(REPLACED);
-        if formwork_core_model::group::is_module_call(&object.type_name) {
-            // These keys of a module's call are marks for the planner.
+        if catalog.is_group(&object.type_name) {
+            // These keys of a group are marks for the planner.
             members.retain(|name, _| !name.starts_with('$'));
             if let Some(Json::Object(objects)) = members.get_mut(RESOURCES) {
                 for (address, shown) in objects {
@@ -44,6 +44,16 @@ pub fn shown_inner_attributes(response: &Stored, address: &str, hints: &PluginHi
             attributes["id"] = mask();
         }
     }
+    Some(attributes)
+}
+
+/// The [attributes](shown_inner_attributes) of one object in a group's response, with a mask for each secret that it leaves out.
+pub fn with_omitted_secrets(response: &Stored, address: &str, hints: &PluginHints) -> Option<Json> {
+    let mut attributes = shown_inner_attributes(response, address, hints)?;
+    let omitted = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, address])).and_then(|all| all.members());
+    attributes
+        .as_object_mut()?
+        .extend(omitted.into_iter().flatten().map(|(name, _)| (name.to_string(), mask())));
     Some(attributes)
 }
 

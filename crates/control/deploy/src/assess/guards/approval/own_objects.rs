@@ -301,12 +301,7 @@ async fn identify(
     for (index, object) in objects.iter().enumerate() {
         if assessor.services.registry.is_group(&object.type_name) {
             by_group_type.entry(object.type_name.clone()).or_default().push(index);
-        } else if assessor
-            .services
-            .catalog
-            .get(&object.type_name)
-            .is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
-        {
+        } else if assessor.may_have_object_of_group(&object.type_name) {
             by_group_type.entry(module_call_type()).or_default().push(index);
         }
     }

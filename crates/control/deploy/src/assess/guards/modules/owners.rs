@@ -77,7 +77,7 @@ impl Assessor {
     }
 
     /// Whether a resource of a type that is no group may have an object that a group has too.
-    fn may_have_object_of_group(&self, type_name: &TypeName) -> bool {
+    pub(in crate::assess::guards) fn may_have_object_of_group(&self, type_name: &TypeName) -> bool {
         // The abilities of a broken or missing plugin are unknown.
         let rules = self.services.catalog.get(type_name);
         rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
