@@ -4,5 +4,6 @@ mod canaries;
 mod live_secrets;
 mod masks;
 mod rotation;
+mod sweep;
 mod variables;
 pub(crate) mod write_only;

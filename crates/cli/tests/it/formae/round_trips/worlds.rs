@@ -97,7 +97,8 @@ pub(super) fn fill_directory(chance: &mut Chance, root: &Path) {
         };
         made.expect("made");
         if !path.is_symlink() {
-            let mode = [0o700, 0o750, 0o755][chance.index(3)];
+            // Others may read each, or its content would be extracted as a variable.
+            let mode = [0o705, 0o745, 0o755][chance.index(3)];
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).expect("changed");
         }
     }
