@@ -31,8 +31,21 @@ const OBJECT_VARIABLE: &str = "Za5ObJeCtCaNaRy2zDn3";
 /// The text of an ordinary unmanaged file, which only `extract` may write.
 const CONTENT: &str = "Bc6CoNtEnTcAnArY3aEm";
 const CANARIES: [&str; 15] = [
-    CONTENT, VARIABLE, OPAQUE, WRITE_ONLY, TOKEN, HEADER, PROXY, PARAMETER, TOOL_HEADER, THROUGH_API, LOGIN, ENV_FILE,
-    PRIVATE_FILE, CLOSED_DIRECTORY, OBJECT_VARIABLE,
+    CONTENT,
+    VARIABLE,
+    OPAQUE,
+    WRITE_ONLY,
+    TOKEN,
+    HEADER,
+    PROXY,
+    PARAMETER,
+    TOOL_HEADER,
+    THROUGH_API,
+    LOGIN,
+    ENV_FILE,
+    PRIVATE_FILE,
+    CLOSED_DIRECTORY,
+    OBJECT_VARIABLE,
 ];
 
 fn forma(world: &World, note: &str) -> String {
@@ -96,7 +109,8 @@ fn template() -> Value {
 fn plant_unmanaged(world: &World) {
     let closed = world.directory("b").join("closed");
     fs::create_dir(&closed).expect("made");
-    let set_mode = |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("changed");
+    let set_mode =
+        |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("changed");
     set_mode(&closed, 0o750);
     let env = format!("DB_PASSWORD={ENV_FILE}");
     for (name, content, mode) in [
@@ -122,7 +136,8 @@ struct Sweep<'h> {
 
 impl Sweep<'_> {
     fn search(&mut self, canaries: &[&'static str], place: &str, bytes: &[u8]) {
-        self.hits.extend(canary::found(canaries, bytes).into_iter().map(|canary| format!("{canary} in {place}")));
+        self.hits
+            .extend(canary::found(canaries, bytes).into_iter().map(|canary| format!("{canary} in {place}")));
     }
 
     /// Runs a command, and searches its output.
@@ -139,7 +154,10 @@ impl Sweep<'_> {
         let address = url.trim_start_matches("http://").trim_end_matches('/');
         let mut stream = TcpStream::connect(address).expect("the server listens");
         stream.set_read_timeout(Some(Duration::from_secs(30))).expect("set");
-        let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\nAuthorization: Bearer {}\r\n\r\n", token.trim());
+        let request = format!(
+            "GET {path} HTTP/1.0\r\nHost: {address}\r\nAuthorization: Bearer {}\r\n\r\n",
+            token.trim()
+        );
         stream.write_all(request.as_bytes()).expect("sent");
         // A stream of events may stay open, and then the part that has arrived is searched.
         let mut answer = Vec::new();
@@ -170,8 +188,13 @@ impl Sweep<'_> {
     /// Gets each route without a parameter, and then each other one with every name. Returns the number that succeeded.
     fn get_all_routes(&mut self) -> usize {
         let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../server/server/openapi.json");
-        let document: Value = serde_json::from_slice(&fs::read(document).expect("it is there")).expect("JSON");
-        let routes = document["paths"].as_object().expect("paths").iter().filter(|(_, route)| route["get"].is_object());
+        let document: Value =
+            serde_json::from_slice(&fs::read(document).expect("it is there")).expect("JSON");
+        let routes = document["paths"]
+            .as_object()
+            .expect("paths")
+            .iter()
+            .filter(|(_, route)| route["get"].is_object());
         let (with_parameters, plain): (Vec<&str>, Vec<&str>) =
             routes.map(|(path, _)| path.as_str()).partition(|path| path.contains('{'));
         let mut answered: BTreeSet<&str> = plain.into_iter().filter(|path| self.get(path)).collect();
@@ -203,7 +226,9 @@ fn deploy(sweep: &mut Sweep<'_>, world: &World) {
     world.home.write("secrets.json", json!({ "word": VARIABLE }).to_string());
     for note in ["first", "second"] {
         world.home.write("main.pkl", forma(world, note));
-        for command in ["eval", "graph", "plan", "plan --json", "plan --format markdown", "apply --yes", "drift"] {
+        for command in
+            ["eval", "graph", "plan", "plan --json", "plan --format markdown", "apply --yes", "drift"]
+        {
             sweep.run(&format!("{command} --var-file secrets.json")).ok();
         }
     }
