@@ -3,7 +3,7 @@
 
 use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
 use crate::health::HealthMonitor;
-use crate::managed_secrets::ManagedSecrets;
+use crate::activity::Activity;
 use formwork_access::actors::system_principal;
 use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;
@@ -14,7 +14,7 @@ use formwork_commands::records::unmanaged_content::withhold_content;
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
     ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp,
-    TypeName, target_stack,
+    TypeName, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_deploy::locate::scopes::{Location, Scopes};
@@ -22,7 +22,8 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::roots::Root;
 use formwork_deploy::shared::secrets::former_secrets;
 use formwork_engine::versions::VersionChoice;
-use formwork_engine::{DiscoverRequest, Undiscovered};
+use formwork_engine::{DiscoverRequest, FormerSecrets, Undiscovered};
+use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::records::damaged::reported;
@@ -33,6 +34,15 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+
+/// The secrets in a project's state, for one run. An object may be reachable through several targets, so each scan needs those of
+/// all stacks.
+#[derive(Default)]
+struct ManagedSecrets {
+    known: FormerSecrets,
+    /// The moment up to which they are complete.
+    read_at: Option<Activity>,
+}
 
 /// The delay before the first scan of a new or changed target, in milliseconds.
 const FIRST_SCAN_DELAY: u64 = 10_000;
@@ -388,14 +398,23 @@ impl Discovery {
         }
         // Versions may spell an object's id differently, so those of the target's stacks serve if no lock file names one.
         self.pipeline.versions.adopt(rows.iter().map(|row| row.stack.clone()).collect()).await?;
-        secrets
-            .update(&*self.services.reader, &self.pipeline.locator, project, self.services.catalog.hints())
-            .await?;
+        let reader = &*self.services.reader;
+        let now = Activity::new(reader, project).await?;
+        let changed = match &secrets.read_at {
+            Some(earlier) => earlier.stacks_since(reader, project).await?,
+            None => None,
+        };
+        let changed_rows = if let Some(mut stacks) = changed {
+            stacks.retain(|stack| is_forma_stack(stack) && !is_target_stack(stack));
+            reader.rows_of_stacks(&stacks).await?
+        } else {
+            self.pipeline.locator.rows_of(project).await?
+        };
+        former_secrets::add_managed(&mut secrets.known, &changed_rows, self.services.catalog.hints());
+        secrets.read_at = Some(now);
         // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
-        let mut secret_paths = former_secrets::load(&*self.services.reader, project).await?;
-        for (type_name, digests) in &secrets.digests {
-            secret_paths.add_digests(type_name, &Vec::from_iter(digests.clone()));
-        }
+        let mut secret_paths = secrets.known.clone();
+        former_secrets::add_stored(&mut secret_paths, reader, project).await?;
         Ok(DiscoverRequest {
             project: project.clone(),
             actor: principal.actor.clone(),

@@ -11,7 +11,6 @@ pub mod discovery_coverage;
 pub mod health;
 pub mod instance;
 pub mod job_leases;
-mod managed_secrets;
 mod new_drift;
 pub mod policy_schedule;
 pub mod reap;

@@ -160,7 +160,7 @@ impl Formae {
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
             let concealed =
-                preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.services.key);
+                preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, |step| step.row.existing().is_some());
             let snapshot =
                 plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
             let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;

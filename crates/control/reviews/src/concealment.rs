@@ -75,22 +75,20 @@ fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
     let mut values = Vec::new();
     collect(plan, &[], secrets, &mut values);
     for shown in &values {
-        secrets.learn(shown.value, &shown.at, &shown.places);
+        secrets.index.learn(shown.value, &shown.at, &shown.places);
     }
     let mut numbered: Vec<Json> = Vec::new();
     for ShownValue { value, at, places, is_numbered } in values {
-        secrets.conceal(value, &at, &places, &mut |secret| {
-            if !is_numbered {
-                return mask();
-            }
-            let number = numbered.iter().position(|known| known == secret).unwrap_or_else(|| {
+        for path in secrets.index.find(value, &at, &places) {
+            let Some(secret) = path.get_mut(value) else { continue };
+            if !numbered.contains(secret) && is_numbered {
                 numbered.push(secret.clone());
-                numbered.len() - 1
-            });
-            json!({ SECRET_PLACEHOLDER: FIRST_SECRET + number })
-        });
+            }
+            let number = numbered.iter().position(|known| known == secret).filter(|_| is_numbered);
+            *secret = number.map_or_else(mask, |number| json!({ SECRET_PLACEHOLDER: FIRST_SECRET + number }));
+        }
     }
-    secrets.redact_all(plan);
+    secrets.index.redact_all(plan);
 }
 
 /// Finds the values of properties in a part of a plan. `places` are the paths of the secrets of the resource that it is

@@ -70,6 +70,6 @@ pub use run::hooks::{Ending, Hooks, NoHooks};
 pub use run::interrupted::{Neighbours, Resumption};
 pub use run::owner_name::{owner_id, server_of};
 pub use scope_record::{ScopeRecord, Standing, config_digest};
-pub use secrets::find_by_digest::Recogniser;
+pub use formwork_planner::SecretIndex;
 pub use secrets::quoted_parts::PartRedactor;
 pub use terraform::roots::DeclaredRoot;

@@ -40,6 +40,7 @@ mod provider_value;
 mod reference_names;
 mod request;
 mod secrecy;
+mod secret_index;
 
 pub use change::{
     ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,
@@ -69,12 +70,13 @@ pub use planning::{
     KeptDrift, ResourceKey, RowSkip, SkipReason, Skips, dropped_rows, key_of_row, with_dependents,
 };
 pub use planning::{
-    RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, is_placeholder,
+    RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, follow_moved, is_placeholder,
     name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object, replaced_in_group,
     request_replacement,
 };
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;
+pub use secret_index::{DigestsByKeys, SecretIndex};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{

@@ -5,7 +5,7 @@ use super::patch::PatchCompleter;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Desired, ExprLeaf, Json, Label, Mode, NativeId, Object, Observation,
+    Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object, Observation,
     Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName, is_target_stack,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -15,7 +15,7 @@ use formwork_deploy::shared::provisional_rows::{provisional_row, provisional_tar
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
-use formwork_planner::{Import, Imports, Move};
+use formwork_planner::{Import, Imports, Move, SecretIndex};
 use formwork_plugin::ImportSource;
 use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
@@ -165,7 +165,7 @@ impl Adopter {
             .await;
         input.imports = imports?;
         // Neither the values that were read nor the error messages may reveal a secret.
-        super::import_secrets::conceal(&mut input.imports, &input.desired, &self.services.key);
+        conceal_target_secrets(&mut input.imports, &input.desired, &self.services.key);
         for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {
                 *why = redactor.redact(why).into_owned();
@@ -211,6 +211,31 @@ impl Adopter {
             provisional_rows.push(provisional_target_row(&stack.id, &target.label, sent));
         }
         (provisional_rows, redactor)
+    }
+}
+
+/// Replaces each string that contains a secret of its object's target with its digest.
+///
+/// A read does so for a stored target. A new or changed one is stored only when the run reads the object again, and the two reads
+/// must agree.
+fn conceal_target_secrets(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
+    let mut by_target: BTreeMap<&str, SecretIndex> = BTreeMap::new();
+    for target in desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()) {
+        let secrets = by_target.entry(target.label.as_str()).or_insert_with(|| SecretIndex::new(key));
+        target.properties.for_each_leaf(&mut |_, leaf| {
+            if let ExprLeaf::Secret(secret) = leaf {
+                secrets.add_value(secret.expose());
+            }
+        });
+    }
+    for import in imports.values_mut() {
+        let (Import::Free(row) | Import::AsItIs(row)) = import else { continue };
+        let Some(object) = &mut row.current else { continue };
+        let Some(secrets) = by_target.get(object.target.name.as_str()) else { continue };
+        let observed = object.observed.iter_mut().map(|(seen, _)| seen);
+        for properties in observed.chain([&mut object.sent, &mut object.echo]) {
+            secrets.mask_stored(properties, &Path::root(), &[]);
+        }
     }
 }
 

@@ -10,7 +10,6 @@ mod delete_first;
 mod discovered;
 mod emptying;
 mod failed_outputs;
-mod import_secrets;
 mod kept_patches;
 mod moves;
 mod patch;

@@ -183,7 +183,7 @@ impl<'a> SnapshotBuilder<'a> {
             };
             let mut stored =
                 with_omitted_secrets(response, address, self.catalog.hints()).unwrap_or_default();
-            self.prepared.stack_secrets.conceal(&mut stored);
+            self.prepared.stack_secrets.index.mask(&mut stored);
             (address.to_owned(), ExistingObject { stored, removal })
         };
         inner_addresses(response).into_iter().map(member).collect()
@@ -191,7 +191,7 @@ impl<'a> SnapshotBuilder<'a> {
 
     fn conceal(&self, step: &Step, object: &mut Json) {
         let hints = self.catalog.hints();
-        self.prepared.stack_secrets.conceal(object);
+        self.prepared.stack_secrets.index.mask(object);
         mask_checksums(object, hints.contents(&step.type_name), hints);
     }
 }

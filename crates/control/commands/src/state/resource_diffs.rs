@@ -167,7 +167,7 @@ impl Formae {
         let mut found: Vec<_> =
             changes.into_iter().filter_map(|change| comparison.resource_diff(change)).collect();
         for drift in found.iter_mut().filter_map(|resource_diff| resource_diff.drift.as_mut()) {
-            secrets.conceal_amendments(drift);
+            secrets.index.mask_amendments(drift);
         }
         Ok(found)
     }

@@ -18,7 +18,6 @@ mod plan;
 mod prepare;
 mod project_defaults;
 mod purge;
-mod revision_secrets;
 mod saved;
 mod settings;
 mod source_lines;

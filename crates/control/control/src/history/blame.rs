@@ -237,7 +237,7 @@ impl History {
         .await?;
         let places = secrets.of_row(&row.id);
         for (path, cause) in causes {
-            secrets.conceal_change(
+            secrets.index.mask_change(
                 cause.as_mut().and_then(|cause| cause.before.as_mut()),
                 None,
                 path,

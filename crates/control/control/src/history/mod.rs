@@ -2,7 +2,7 @@
 
 mod blame;
 mod filter;
-mod later_secrets;
+mod inputs;
 mod object_blame;
 mod objects;
 mod unindexed;
@@ -17,8 +17,7 @@ use formwork_core_model::{ErrorCode, OperationId, OperationRecord};
 use formwork_deploy::describe::changes::{StoredSettings, past_changes};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::shared::secrets::later_secrets::Scan;
-use formwork_deploy::shared::secrets::later_secrets::plans::conceal_plan;
+use formwork_deploy::shared::secrets::later_secrets::{Scan, conceal_plan};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;

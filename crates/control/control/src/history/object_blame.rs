@@ -5,8 +5,7 @@ use formwork_core_model::{
     Json, ObjectAction, ObjectChange, OperationRecord, Path, Planned, ProjectId, Segment, Stored, mask, same,
 };
 use formwork_deploy::shared::history::{HistorySubject, Line, member};
-use formwork_deploy::shared::secrets::later_secrets::Scan;
-use formwork_deploy::shared::secrets::later_secrets::plans::conceal_plan;
+use formwork_deploy::shared::secrets::later_secrets::{Scan, conceal_plan};
 use formwork_services::error::ControlError;
 use std::collections::HashMap;
 

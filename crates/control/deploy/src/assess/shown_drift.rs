@@ -8,10 +8,10 @@ use super::overwrite::{Overwrite, find_overwrites};
 use crate::authorise::AuthorisedCaller;
 use crate::describe::changes::{PlanChange, changes};
 use crate::observe::drift::{DriftChange, DriftFound};
-use crate::observe::pasted::texts::has_ignored_text;
-use crate::observe::pasted::{SecretSources, StackSecrets, has_new_text};
+use crate::observe::pasted::{SecretSources, has_ignored_text, has_new_text};
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{Amend, Amendment, DriftedProperty, InstanceKey, Row, Segment, Step, Unabsorbed};
+use formwork_core_model::{Amend, Amendment, DriftedProperty, Path, Row, Segment, Step, Unabsorbed};
+use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +39,9 @@ impl Assessor {
             SecretSources::StateAndProviders(caller, reads)
         };
         stacks.extend(prepared.rows.iter().filter(|row| has_ignored_text(row)).map(|row| row.stack.clone()));
+        // An undo may put back the drift that an apply has found.
+        let adjusted = prepared.plan.steps.iter().filter(|step| step.recorded.is_some());
+        stacks.extend(adjusted.map(|step| step.stack.clone()));
         let project = &prepared.plan.project;
         let mut secrets =
             self.observer.stack_secrets(caller, project, &prepared.rows, &stacks, sources).await;
@@ -65,7 +68,7 @@ impl Assessor {
             let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
                 change.drift = None;
                 if change.physical_resource_id.as_ref().is_some_and(|id| edited.contains(id.as_str())) {
-                    conceal_change(&prepared.stack_secrets, change, &self.services.key);
+                    conceal_change(&prepared.stack_secrets.index, change);
                 }
                 continue;
             };
@@ -76,13 +79,13 @@ impl Assessor {
                 let properties = found.iter().filter_map(|found| replacement(found, overwrite));
                 change.drift = Some(Unabsorbed::Changed(properties.collect()));
             }
-            conceal_change(&prepared.stack_secrets, change, &self.services.key);
+            conceal_change(&prepared.stack_secrets.index, change);
         }
         for patch in missing_in(prepared).into_values().chain(kept_in(prepared)) {
             if let Some(change) = changes.iter_mut().rfind(|change| shows(change, patch.step)) {
                 patch.add_edits(&mut change.drift, &prepared.rows);
                 if let Some(drift) = &mut change.drift {
-                    prepared.stack_secrets.conceal_amendments(drift);
+                    prepared.stack_secrets.index.mask_amendments(drift);
                 }
             }
         }
@@ -115,21 +118,21 @@ fn replacement(change: &DriftChange, overwrite: &Overwrite) -> Option<DriftedPro
 }
 
 /// Masks the live values in a plan's change.
-fn conceal_change(secrets: &StackSecrets, change: &mut PlanChange, key: &InstanceKey) {
+fn conceal_change(secrets: &SecretIndex, change: &mut PlanChange) {
     if let Some(drift) = &mut change.drift {
-        secrets.conceal_amendments(drift);
+        secrets.mask_amendments(drift);
     }
     if let Some(diff) = &mut change.diff {
         // An ignored property keeps its live value, which is then on both sides.
         for side in diff.current.iter_mut().chain([&mut diff.desired]) {
-            secrets.conceal(side);
+            secrets.mask(side);
         }
     }
     let inner = change.details.inner_changes.iter_mut().flat_map(|inner| &mut inner.properties);
     let properties = change.details.properties.iter_mut().flatten().chain(inner);
     for property in properties {
         if property.before.is_some() {
-            secrets.conceal_sides(property.before.as_mut(), property.after.as_mut(), key);
+            secrets.mask_change(property.before.as_mut(), property.after.as_mut(), &Path::root(), &[]);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::shared::history::{
 };
 use crate::shared::request::emergency::EmergencyReason;
 use crate::shared::steps::changes_state;
-use formwork_core_model::{Action, InstanceKey, Metadata, Row, RowId, Step};
+use formwork_core_model::{Action, Metadata, Row, RowId, Step};
 use formwork_identity::Principal;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
@@ -51,7 +51,7 @@ impl Starter {
         let recreated = crate::prepare::relabelled::recreated(prepared);
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
-            add_entries(row, is_recreated, prepared, &self.services.key, &mut entries);
+            add_entries(row, is_recreated, prepared, &mut entries);
             entries.extend(patch_entry(row));
             if let Some(earlier) = row.row.filter(|earlier| loses_texts(earlier, &row.steps)) {
                 entries.extend(texts::history_entry(&self.services, &plan.project, earlier).await?);
@@ -93,7 +93,6 @@ fn add_entries(
     row: &ChangedRow<'_>,
     is_recreated: bool,
     prepared: &PreparedPlan,
-    key: &InstanceKey,
     entries: &mut Vec<HistoryEntry>,
 ) {
     let (sent, echo) =
@@ -124,7 +123,7 @@ fn add_entries(
     for path in step.after.iter().flat_map(leaves) {
         if let Some(mut entry) = PropertyEntry::from_step(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
-            prepared.stack_secrets.conceal_sides(entry.live.as_mut(), None, key);
+            prepared.stack_secrets.index.mask_change(entry.live.as_mut(), None, &path, &[]);
             entries.push(HistorySubject::Property(row.id, &path).entry(&entry));
         }
     }

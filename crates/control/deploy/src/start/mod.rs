@@ -154,7 +154,9 @@ impl Starter {
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
         let files = input_files::writes(&self.services, &mut prepared, &minted).await?;
-        let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.services.key);
+        prepared.stack_secrets.mark_pasted(&mut prepared.plan);
+        // The other new values stay, since a restore compares with them.
+        let concealed_plan = prepared.stack_secrets.concealed_plan(&prepared.plan, |step| !step.pasted().is_empty());
         // A review that is applied from its source runs a fresh plan, which may leave out other files.
         if let Some(review) = &mut facts.review {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);

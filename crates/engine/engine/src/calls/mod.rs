@@ -28,7 +28,6 @@ use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
-use crate::secrets::moved::follow_moved;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::KnownSecrets;
 use crate::secrets::respelled::{SpellingRead, marked_places};
@@ -418,7 +417,7 @@ impl Calls {
             (&read.prior, &raw)
         {
             // A secret may have moved within a list, so its new position must be concealed too.
-            follow_moved(echo, live, &self.key, &mut places);
+            formwork_planner::follow_moved(echo, live, &self.key, &mut places);
         }
         if matches!(&raw, RawResponse::Answer(Ok(result)) if result.error_code.is_some_and(OperationErrorCode::may_pass))
         {

@@ -9,7 +9,6 @@ use crate::reads::discovery_filters::{Labels, Queries, excludes_all, joined_labe
 use crate::reads::discovery_lists::{ListScope, ReadObject, TypeScan};
 use crate::reads::observe::Observer;
 use crate::secrets::inject::without_secrets;
-use crate::secrets::moved::DigestsByKeys;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
 use formwork_core_model::reserved::UNSUPPORTED;
@@ -18,6 +17,7 @@ use formwork_core_model::{
     Observation, OperationErrorCode, Parent, Path, ProjectId, Row, Stored, TargetName, TypeName, TypeRules,
     as_text, link_of_parent, link_of_part,
 };
+use formwork_planner::DigestsByKeys;
 use formwork_plugin::ResourcePlugin;
 use formwork_secret::MIN_SECRET_BYTES;
 use std::collections::{BTreeMap, BTreeSet};

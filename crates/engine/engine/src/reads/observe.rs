@@ -10,7 +10,6 @@ use crate::progress::{self, CallKind};
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::without_secrets;
-use crate::secrets::moved::follow_moved;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_contents};
 use crate::slots::open_row_slots;
@@ -261,7 +260,7 @@ impl Observer {
         }
         let mut places = secret_places(row, self.registry.hints());
         // A secret may have moved within a list, so its new position must be concealed too.
-        follow_moved(&object.echo, &shown.properties, &self.key, &mut places);
+        formwork_planner::follow_moved(&object.echo, &shown.properties, &self.key, &mut places);
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),

@@ -16,7 +16,7 @@ use crate::run::hooks::Ending;
 use crate::run::lease::{Lease, LeaseEnd};
 use crate::run::type_limits::FetchedLimits;
 use crate::run::work::Work;
-use crate::secrets::find_by_digest::Recogniser;
+use crate::secrets::redact::earlier_secrets;
 use crate::secrets::provider_held::{SecretSources, outputs, outputs_in};
 use crate::secrets::redact::KnownSecrets;
 use crate::shared::Shared;
@@ -163,7 +163,7 @@ impl Driver {
             trace,
             key: shared.key.clone(),
             plan: Arc::clone(&plan),
-            secrets: KnownSecrets::new(&slots, Recogniser::from_rows(operation.rows(), &shared.key))
+            secrets: KnownSecrets::new(&slots, Some(earlier_secrets(operation.rows(), &shared.key)))
                 .with_public(Arc::clone(&plan)),
             private: PendingPrivate::from_attachments(&plan, &attachments, |step| {
                 operation.row_for(&step.row)

@@ -3,9 +3,7 @@
 pub(crate) mod computed;
 pub(crate) mod data;
 pub(crate) mod fetch;
-pub(crate) mod find_by_digest;
 pub(crate) mod inject;
-pub(crate) mod moved;
 pub(crate) mod provider_held;
 pub(crate) mod quoted_parts;
 pub(crate) mod redact;

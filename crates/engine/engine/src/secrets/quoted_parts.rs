@@ -83,7 +83,10 @@ impl PartRedactor {
         let shared = &text[part.clone()];
         let core = shared.trim_matches(|letter: char| !letter.is_alphanumeric());
         let lower = core.to_ascii_lowercase();
-        if shared.len() < MIN_SECRET_BYTES || self.public.contains(&lower) {
+        // An ARN has only the names of an account and an object, which a secret such as a URL may repeat.
+        let word = text[..part.end].rsplit(|letter: char| letter.is_whitespace() || QUOTES.contains(&letter)).next();
+        let is_in_arn = word.is_some_and(|word| word.len() > shared.len() && word.trim_start_matches('(').starts_with("arn:aws"));
+        if shared.len() < MIN_SECRET_BYTES || self.public.contains(&lower) || is_in_arn {
             return false;
         }
         if core.len() >= LONG_PHRASE_BYTES || !core.split(' ').all(may_be_word) {
@@ -240,6 +243,12 @@ mod tests {
         redactor.add(&json!(secret));
         redactor.add_public(&Planned::Plain(json!({ "name": "orders_eu", "comment": null })));
         redactor.redact(message)
+    }
+
+    #[test]
+    fn an_arn_stays_readable() {
+        let message = "no access to arn:aws:sqs:eu-west-1:123456789012:parcels-ingest";
+        assert_eq!(redacted("https://sqs.example.com/123456789012/parcels-ingest", message), message);
     }
 
     #[test]

@@ -1,14 +1,14 @@
 //! Makes a provider's output safe to store and show: removes the operation's secrets and the characters that some
 //! stores reject, and limits the size.
 
-use crate::secrets::find_by_digest::Recogniser;
 use crate::secrets::quoted_parts::PartRedactor;
-use formwork_core_model::{Desired, Json, Plan, Planned, Row, SecretSlots, StepId};
-use formwork_engine_core::{SecretFill, SecretPiece};
+use formwork_core_model::{Desired, InstanceKey, Json, Plan, Planned, Row, RowId, SecretSlots, StepId, StoredLeaf, digest_of};
+use formwork_engine_core::{SecretFill, SecretPiece, shown_by};
+use formwork_planner::SecretIndex;
 use formwork_secret::Redactor;
 use parking_lot::Mutex;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum stored length of a provider's message, in bytes.
@@ -19,8 +19,9 @@ const MAX_ENCODING_FACTOR: usize = 8;
 /// Removes an operation's secrets from a provider's messages and properties.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OperationRedactor {
-    redactor: Redactor,
-    /// The secrets of targets, which `redactor` has too.
+    /// Has the plaintexts of the operation's secrets, and the digests of those that earlier ones have sent.
+    index: SecretIndex,
+    /// The secrets of targets, which `index` has too.
     of_targets: Redactor,
     /// Finds the parts of the secrets, in messages only: a property that shares a word with a secret is not one.
     parts: PartRedactor,
@@ -28,14 +29,16 @@ pub(crate) struct OperationRedactor {
     plan: Option<Arc<Plan>>,
     /// An upper bound on the length of any encoding of a secret, in bytes.
     longest_secret: usize,
-    /// The secrets of earlier operations, of which only digests are known.
-    earlier: Option<Arc<Recogniser>>,
 }
 
 impl OperationRedactor {
     /// Creates a redactor for these secrets.
     pub(crate) fn new(slots: &SecretSlots) -> Self {
-        let mut redactor = Self::default();
+        Self::with_earlier(slots, SecretIndex::default())
+    }
+
+    fn with_earlier(slots: &SecretSlots, index: SecretIndex) -> Self {
+        let mut redactor = Self { index, ..Self::default() };
         for (_, secret) in slots.iter().filter(|(slot, _)| !crate::private::is_private(slot)) {
             redactor.add(secret.expose());
         }
@@ -44,7 +47,7 @@ impl OperationRedactor {
 
     /// Adds the strings of a secret.
     pub(crate) fn add(&mut self, secret: &Json) {
-        self.redactor.add_json(secret);
+        self.index.add_value(secret);
         self.parts.add(secret);
         self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * longest_text(secret));
     }
@@ -80,9 +83,7 @@ impl OperationRedactor {
 
     /// Whether a string contains a secret.
     pub(crate) fn finds(&self, text: &str) -> bool {
-        let is_changed = |shown: Cow<'_, str>| matches!(shown, Cow::Owned(_));
-        is_changed(self.redactor.redact(text))
-            || self.earlier.as_ref().is_some_and(|earlier| is_changed(earlier.redact(text)))
+        self.index.has_secret(text)
     }
 
     /// Whether a string contains a secret of a target that the operation has used.
@@ -92,18 +93,13 @@ impl OperationRedactor {
 
     /// Whether no secret is known.
     pub(crate) fn is_empty(&self) -> bool {
-        self.redactor.is_empty() && self.earlier.is_none()
+        self.index.is_empty()
     }
 
     /// Redacts a string, and truncates it if it is too long.
     pub(crate) fn text(&self, text: &str) -> String {
         let searched = truncate(text, 4 * MAX_MESSAGE_BYTES + self.longest_secret);
-        let redacted = self.redactor.redact(searched);
-        let redacted = match &self.earlier {
-            Some(earlier) => Cow::Owned(earlier.redact(&redacted).into_owned()),
-            None => redacted,
-        };
-        let redacted = self.without_parts(&redacted);
+        let redacted = self.without_parts(&self.index.redact(searched));
         // Truncation may have split a secret, whose first part would then not have been redacted.
         let split = if searched.len() < text.len() { self.longest_secret } else { 0 };
         let kept = truncate(&redacted, MAX_MESSAGE_BYTES.min(redacted.len().saturating_sub(split)));
@@ -156,8 +152,8 @@ pub(crate) struct KnownSecrets {
 
 impl KnownSecrets {
     /// Starts with the secrets in an operation's slots, and those that earlier operations sent for its rows.
-    pub(crate) fn new(slots: &SecretSlots, earlier: Option<Recogniser>) -> Self {
-        let redactor = OperationRedactor { earlier: earlier.map(Arc::new), ..OperationRedactor::new(slots) };
+    pub(crate) fn new(slots: &SecretSlots, earlier: Option<SecretIndex>) -> Self {
+        let redactor = OperationRedactor::with_earlier(slots, earlier.unwrap_or_default());
         Self { common: Mutex::new(Arc::new(redactor)), learned: Mutex::default() }
     }
 
@@ -242,6 +238,31 @@ impl KnownSecrets {
             learned.insert(step, Arc::new(redactor));
         }
     }
+}
+
+/// The secrets that earlier operations have sent for some rows.
+pub(crate) fn earlier_secrets<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> SecretIndex {
+    let rows: BTreeMap<&RowId, &Row> = rows.into_iter().map(|row| (&row.id, row)).collect();
+    let mut digests = BTreeSet::new();
+    // A value that is public in its source row is not a secret, even if it was passed to a secret property.
+    let mut public = BTreeSet::new();
+    for row in rows.values() {
+        let objects = row.current.iter().chain(&row.deposed).flat_map(|object| [&object.sent, &object.echo]);
+        for stored in objects.chain(row.intent.iter().map(|intent| &intent.sent)) {
+            stored.for_each_leaf(&mut |_, leaf| {
+                digests.extend(leaf.digest().filter(|digest| digest.key_id == key.digest_id()));
+                if let StoredLeaf::Held { reference, row, digest } = leaf
+                    && let Some(shown) = rows.get(row).and_then(|row| shown_by(row, reference))
+                    && digest_of(key, &shown) == *digest
+                {
+                    public.insert(*digest);
+                }
+            });
+        }
+    }
+    let mut index = SecretIndex::new(key);
+    index.add_digests(digests.difference(&public).copied());
+    index
 }
 
 /// The length of the longest string in a value.

@@ -1,126 +1,30 @@
-//! Conceals the existing values of properties that a declaration makes secret, by replacing them with keyed digests.
+//! Finds the secrets in an object's existing values that its row does not have at those paths, and replaces them with digests.
 //!
 //! A read conceals only the values that its row has as secrets. An object that is being imported has no row yet, and a
-//! property that is only becoming secret is still in clear text in its row.
+//! property that is only becoming secret is still in clear text in its row. A list element may have moved.
 
 use super::request_index::RequestIndex;
 use crate::moves::in_clear;
-use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
+use crate::secret_index::{is_in_list, keys_of, replace_stored, values_under};
+use crate::{DigestsByKeys, Import, ImportKey, Imports, PlanRequest, SecretIndex, secret_paths};
 use formwork_core_model::{
-    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned,
-    PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
+    Action, ContentHint, Diagnostics, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Planned, PlannedLeaf,
+    Ref, RowRef, Step, Stored, StoredLeaf, digest_of,
 };
-use formwork_secret::repeats_secret;
-use std::collections::BTreeMap;
+use formwork_secret::for_each_text;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The secrets of one declaration.
-#[derive(Default)]
-struct DeclaredSecrets {
-    /// The paths at which any value is secret.
-    places: Vec<Path>,
-    /// The secrets inside lists, which the object may have in another order.
-    listed: Vec<(Path, Digest)>,
-}
-
-impl DeclaredSecrets {
-    /// If an object's content is secret, adds every property that can hold that content, and its checksums.
-    fn with_contents(mut self, contents: &[ContentHint]) -> Self {
-        for content in contents {
-            let spellings = content.spelling_paths();
-            if spellings.iter().any(|path| self.places.contains(path)) {
-                self.places.extend(spellings);
-                self.places.extend(content.checksum_paths());
-            }
-        }
-        self
-    }
-
-    /// Replaces the secrets in the value at `at` with their digests.
-    fn conceal(&self, value: &mut Stored, at: &Path, key: &InstanceKey) {
-        let mut places = self.places.clone();
-        if !self.listed.is_empty() {
-            self.find_listed(&value.comparable(), at, key, &mut places);
-        }
-        for place in &places {
-            if at.contains(place) || place.contains(at) {
-                let below: Path = place.segments().iter().skip(at.segments().len()).cloned().collect();
-                conceal_at(value, &below, &|plain| digest_of(key, plain));
-            }
+/// Adds the paths of a declaration's secrets. If its content is one, so are all properties that can hold that, and its checksums.
+fn add_paths(secrets: &mut SecretIndex, paths: &[Path], contents: &[ContentHint]) {
+    let mut all = paths.to_vec();
+    for content in contents {
+        if content.spelling_paths().iter().any(|path| all.contains(path)) {
+            all.extend(content.spelling_paths());
+            all.extend(content.checksum_paths());
         }
     }
-
-    /// The paths at which a response repeats a value that becomes secret, apart from those that `declared` has in the clear.
-    fn copies_in(&self, response: &Stored, declared: Option<&Planned>) -> Vec<Path> {
-        let values = self.places.iter().filter_map(|place| response.at(place)?.into_plain());
-        let texts: Vec<String> = values.filter_map(|value| value.as_str().map(str::to_owned)).collect();
-        let mut copies = Vec::new();
-        if !texts.is_empty() {
-            let is_copy = |text: &str| texts.iter().any(|secret| repeats_secret(text, secret));
-            find_texts(&response.masked(), &Path::root(), &is_copy, &mut copies);
-        }
-        copies.retain(|path| {
-            !matches!(declared.and_then(|declared| declared.at(path)), Some(Planned::Plain(_)))
-        });
-        copies
-    }
-
-    /// Appends the paths of the values that equal a secret declared inside a list, whatever their indices.
-    fn find_listed(&self, value: &Json, at: &Path, key: &InstanceKey, found: &mut Vec<Path>) {
-        let mut candidates = self.listed.iter().filter(|(path, _)| keys(path).eq(keys(at))).peekable();
-        if candidates.peek().is_some() {
-            let digest = digest_of(key, value);
-            if candidates.any(|(_, secret)| *secret == digest) {
-                return found.push(at.clone());
-            }
-        }
-        for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-            self.find_listed(item, &at.index(index), key, found);
-        }
-        for (name, member) in value.as_object().into_iter().flatten() {
-            self.find_listed(member, &at.key(name.as_str()), key, found);
-        }
-    }
-}
-
-/// Appends the path of each string that `is_wanted` accepts.
-fn find_texts(value: &Json, at: &Path, is_wanted: &dyn Fn(&str) -> bool, found: &mut Vec<Path>) {
-    if value.as_str().is_some_and(is_wanted) {
-        found.push(at.clone());
-    }
-    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-        find_texts(item, &at.index(index), is_wanted, found);
-    }
-    for (name, member) in value.as_object().into_iter().flatten() {
-        find_texts(member, &at.key(name.as_str()), is_wanted, found);
-    }
-}
-
-/// The segments of a path without its list indices.
-fn keys(path: &Path) -> impl Iterator<Item = &Segment> {
-    path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_)))
-}
-
-fn is_in_list(path: &Path) -> bool {
-    keys(path).count() < path.segments().len()
-}
-
-/// Replaces the plain value or resolved reference at `path` with its digest. A null stays.
-fn conceal_at(value: &mut Stored, path: &Path, digest: &dyn Fn(&Json) -> Digest) {
-    match value.at(path) {
-        Some(Stored::Plain(plain)) if !plain.is_null() => {
-            value.replace_plain(path, |plain| StoredLeaf::Digest(digest(&plain)));
-        }
-        Some(Stored::Leaf(StoredLeaf::Resolved { sent, .. })) => {
-            let Ok(mapped) = value.try_map::<_, std::convert::Infallible>(&mut |at, leaf| {
-                Ok(Some(Stored::Leaf(if at == path {
-                    StoredLeaf::Digest(digest(&sent))
-                } else {
-                    leaf.clone()
-                })))
-            });
-            *value = mapped.unwrap_or_default();
-        }
-        _ => {}
+    for path in all {
+        secrets.add_path(path);
     }
 }
 
@@ -138,13 +42,14 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
         let Some(Import::Free(row) | Import::AsItIs(row)) = import else { continue };
         let Some(object) = &mut row.current else { continue };
         let properties = &node.resource.properties;
-        let mut declared = DeclaredSecrets::default();
+        let mut secrets = SecretIndex::new(request.key);
+        let mut paths = Vec::new();
         properties.for_each_leaf(&mut |path, leaf| {
             if is_secret(&index, node.stack, leaf) {
-                declared.places.push(path.clone());
+                paths.push(path.clone());
             }
             if let (ExprLeaf::Secret(secret), true) = (leaf, is_in_list(path)) {
-                declared.listed.push((path.clone(), digest_of(request.key, secret.expose())));
+                secrets.add_listed(path, digest_of(request.key, secret.expose()));
             }
         });
         let contents = request.hints.contents(&object.type_name);
@@ -158,12 +63,12 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
             };
             let implied = secret_paths(&**rules, &Path::root(), &object.echo.comparable());
             let secret_spellings = contents.iter().filter_map(ContentHint::secret_path);
-            declared.places.extend(implied.into_iter().chain(secret_spellings).filter(has_value));
+            paths.extend(implied.into_iter().chain(secret_spellings).filter(has_value));
         }
-        let declared = declared.with_contents(contents);
+        add_paths(&mut secrets, &paths, contents);
         let observed = object.observed.iter_mut().map(|(seen, _)| seen);
         for value in observed.chain([&mut object.sent, &mut object.echo]) {
-            declared.conceal(value, &Path::root(), request.key);
+            secrets.mask_stored(value, &Path::root(), &[]);
         }
     }
     Some(imports)
@@ -197,8 +102,9 @@ pub(super) fn conceal_old_values(index: &RequestIndex<'_>, steps: &mut [Step]) {
         Action::Record => !index.abilities(&step.type_name).data_source,
         _ => false,
     };
+    let key = index.request.key;
     // First find the secrets that each row's write declares.
-    let mut by_row: BTreeMap<RowRef, DeclaredSecrets> = BTreeMap::new();
+    let mut by_row: BTreeMap<RowRef, SecretIndex> = BTreeMap::new();
     for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
         let Some(after) = &step.after else { continue };
         let leads = |from: &[Ref]| {
@@ -209,47 +115,50 @@ pub(super) fn conceal_old_values(index: &RequestIndex<'_>, steps: &mut [Step]) {
             let before = step.before.as_ref().and_then(|before| before.at(path));
             before.and_then(in_clear).is_some_and(|value| !value.is_null())
         };
-        let mut declared = DeclaredSecrets::default();
+        let mut secrets = SecretIndex::new(key);
+        let mut paths = Vec::new();
         after.for_each_leaf(&mut |path, leaf| match leaf {
-            PlannedLeaf::Secret(digest) if is_in_list(path) => declared.listed.push((path.clone(), *digest)),
-            PlannedLeaf::Secret(_) => declared.places.push(path.clone()),
+            PlannedLeaf::Secret(digest) if is_in_list(path) => secrets.add_listed(path, *digest),
+            PlannedLeaf::Secret(_) => paths.push(path.clone()),
             PlannedLeaf::Unknown { from, secret } if !is_in_list(path) && (*secret || leads(from)) => {
-                declared.places.push(path.clone());
+                paths.push(path.clone());
             }
             // An ignored value that becomes secret.
             PlannedLeaf::Kept(digest) if is_shown(path) => {
-                declared.listed.push((path.clone(), *digest));
-                declared.places.push(path.clone());
+                secrets.add_listed(path, *digest);
+                paths.push(path.clone());
             }
             PlannedLeaf::Unknown { .. } | PlannedLeaf::Kept(_) => {}
         });
-        if !declared.places.is_empty() || !declared.listed.is_empty() {
-            by_row.insert(
-                step.row.clone(),
-                declared.with_contents(index.request.hints.contents(&step.type_name)),
-            );
+        add_paths(&mut secrets, &paths, index.request.hints.contents(&step.type_name));
+        if !secrets.is_empty() {
+            by_row.insert(step.row.clone(), secrets);
         }
     }
     // Then conceal their old values in every write and delete of that row.
-    for step in steps {
-        if !step.deletes_object() && !writes(step) {
-            continue;
-        }
-        let Some(declared) = by_row.get(&step.row) else { continue };
+    for step in steps.iter_mut().filter(|step| step.deletes_object() || writes(step)) {
+        let Some(secrets) = by_row.get(&step.row) else { continue };
         if let Some(before) = &mut step.before {
-            let copies = declared.copies_in(before, step.after.as_ref());
-            declared.conceal(before, &Path::root(), index.request.key);
-            for copy in &copies {
-                conceal_at(before, copy, &|plain| digest_of(index.request.key, plain));
+            for copy in copies_in(before, step.after.as_ref(), secrets) {
+                replace_stored(before, &copy, &|plain| digest_of(key, plain));
             }
         }
-        let Patch::Final(patch) = &mut step.patch else { continue };
-        for operation in patch {
-            if let Some(before) = &mut operation.before {
-                declared.conceal(before, &operation.path, index.request.key);
-            }
+        secrets.mask_step(step, false, &[]);
+    }
+}
+
+/// The paths at which a response repeats a string that becomes secret, apart from those that `declared` has in the clear.
+fn copies_in(response: &Stored, declared: Option<&Planned>, secrets: &SecretIndex) -> Vec<Path> {
+    let shown = response.masked();
+    let mut plaintexts = SecretIndex::default();
+    for path in secrets.find(&shown, &Path::root(), &[]).iter().filter(|path| !is_in_list(path)) {
+        if let Some(text @ Json::String(_)) = path.get(&shown) {
+            plaintexts.add_value(text);
         }
     }
+    let mut copies = plaintexts.find(&shown, &Path::root(), &[]);
+    copies.retain(|path| !matches!(declared.and_then(|declared| declared.at(path)), Some(Planned::Plain(_))));
+    copies
 }
 
 /// Conceals, in a stored or observed state of a step's object, the old values that the step conceals. Without a key they
@@ -261,8 +170,9 @@ pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) 
             || matches!(step.after.as_ref().and_then(|after| after.at(path)), Some(Planned::Plain(_)));
         if let Some(digest) = leaf.digest()
             && !is_plain()
+            && matches!(value.at(path), Some(Stored::Plain(_) | Stored::Leaf(_)))
         {
-            conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
+            replace_stored(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
         }
     });
 }
@@ -297,15 +207,57 @@ pub(super) fn concealed_arguments(
     if places.is_empty() {
         return previous;
     }
-    let declared = planned.masked();
-    let is_gone = |old: &str| {
-        let mut copies = Vec::new();
-        find_texts(&declared, &Path::root(), &|text| text == old, &mut copies);
-        copies.is_empty()
-    };
-    find_texts(&previous.masked(), &Path::root(), &is_gone, &mut places);
+    let mut declared = BTreeSet::new();
+    for_each_text(&planned.masked(), &mut |text| _ = declared.insert(text.to_owned()));
+    find_undeclared(&previous.masked(), &Path::root(), &declared, &mut places);
     for place in &places {
-        conceal_at(&mut previous, place, &|plain| digest_of(index.request.key, plain));
+        replace_stored(&mut previous, place, &|plain| digest_of(index.request.key, plain));
     }
     previous
+}
+
+/// Appends the path of each string that is not among the `declared` ones.
+fn find_undeclared(value: &Json, at: &Path, declared: &BTreeSet<String>, found: &mut Vec<Path>) {
+    if value.as_str().is_some_and(|text| !declared.contains(text)) {
+        found.push(at.clone());
+    }
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        find_undeclared(item, &at.index(index), declared, found);
+    }
+    for (name, member) in value.as_object().into_iter().flatten() {
+        find_undeclared(member, &at.key(name.as_str()), declared, found);
+    }
+}
+
+/// Moves `places`, the paths of a row's secrets, to where a read has those in lists. `echo` is the response to the last write.
+///
+/// An observation and a guard's read both call this, so that their fingerprints agree.
+pub fn follow_moved(echo: &Stored, properties: &Json, key: &InstanceKey, places: &mut BTreeSet<Path>) {
+    // Only secrets inside lists can move.
+    let mut listed = DigestsByKeys::default();
+    echo.for_each_leaf(&mut |path, leaf| {
+        if let Some(digest) = leaf.digest()
+            && is_in_list(path)
+        {
+            listed.add(path, digest);
+        }
+    });
+    let mut moved = listed.find(properties, key);
+    moved.retain(|(path, _)| !places.contains(path));
+    if moved.is_empty() {
+        return;
+    }
+    // A value that the last response had in the clear under the same keys is public, even if it equals a secret.
+    let shown = echo.masked();
+    let is_public =
+        |path: &Path, value: &Json| values_under(&shown, &keys_of(path)).iter().any(|(_, old)| *old == value);
+    moved.retain(|(path, value)| !is_public(path, value));
+    for (path, _) in moved {
+        // A public value that has taken the secret's place must not look changed.
+        places.retain(|place| {
+            keys_of(place) != keys_of(&path)
+                || !place.get(properties).is_some_and(|value| is_public(place, value))
+        });
+        places.insert(path);
+    }
 }

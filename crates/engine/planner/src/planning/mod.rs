@@ -51,7 +51,7 @@ pub use checks::is_placeholder;
 pub use containment::{refers_to_replaced, replaced_in_group};
 pub use hooks::name_hooks_again;
 pub use in_place::{can_rename, renames_object};
-pub use live_secrets::conceal_like;
+pub use live_secrets::{conceal_like, follow_moved};
 pub(crate) use make::make;
 pub(crate) use matching::{matched_rows, possible_moves};
 pub(crate) use new_labels::decide_new_labels;

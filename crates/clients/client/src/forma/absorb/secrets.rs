@@ -3,13 +3,14 @@
 
 use crate::forma::host::FormaHost;
 use formwork_absorb::Drifted;
-use formwork_core_model::{Amend, Amendment, ExprLeaf, Json, Part, Path, Secret, Unabsorbed, mask};
+use formwork_core_model::{ExprLeaf, Json, Part, Secret};
+use formwork_engine::SecretIndex;
 use formwork_forma::Forma;
-use formwork_secret::{MIN_SECRET_BYTES, Redactor, for_each_text};
+use formwork_secret::for_each_text;
 
 /// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
 pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
-    !drifted.is_empty() && conceal(secrets_of(host, forma), drifted)
+    !drifted.is_empty() && conceal(&secrets_of(host, forma), drifted)
 }
 
 /// Like [`conceal_secrets`], for the `no_echo` parameters of a template. `given` has the values that were passed, by name.
@@ -21,28 +22,21 @@ pub fn conceal_parameters(template: &Json, given: &Json, drifted: &mut [Drifted]
             for_each_text(value, &mut |text| secrets.push(Secret::new(text.to_owned())));
         }
     }
-    conceal(secrets, drifted)
+    conceal(&secrets, drifted)
 }
 
-fn conceal(mut secrets: Vec<Secret<String>>, drifted: &mut [Drifted]) -> bool {
-    secrets.retain(|secret| secret.expose().len() >= MIN_SECRET_BYTES);
+fn conceal(secrets: &[Secret<String>], drifted: &mut [Drifted]) -> bool {
     let mut has_masked = false;
     for resource in drifted {
-        let Unabsorbed::Changed(properties) = &mut resource.drift else { continue };
-        // A word that the resource declares in the clear is no secret there.
-        let public = resource.declared.to_string();
-        let mut redactor = Redactor::new();
-        for secret in secrets.iter().filter(|secret| !public.contains(secret.expose())) {
-            redactor.add(secret);
+        let mut index = SecretIndex::default().searching_keys();
+        // A word that the resource declares in the clear, even as a key, is no secret there.
+        index.add_public(&resource.declared.to_string().into());
+        for secret in secrets {
+            index.add_value(&secret.expose().as_str().into());
         }
-        for property in properties {
-            let written = serde_json::json!(property.amendments).to_string();
-            if redactor.redact(&written) != written {
-                property.amendments =
-                    vec![Amendment { path: Path::of([&property.name]), op: Amend::Replace(mask()) }];
-                has_masked = true;
-            }
-        }
+        let found = resource.drift.clone();
+        index.mask_amendments(&mut resource.drift);
+        has_masked |= resource.drift != found;
     }
     has_masked
 }

@@ -48,29 +48,26 @@ fn query(project: &ProjectId) -> ListQuery {
 /// hold for all.
 pub async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<FormerSecrets, ControlError> {
     let mut all = FormerSecrets::default();
+    add_stored(&mut all, reader, project).await?;
+    Ok(all)
+}
+
+/// Like [`load`], for secrets of which some are known already.
+pub async fn add_stored(all: &mut FormerSecrets, reader: &dyn Reader, project: &ProjectId) -> Result<(), ControlError> {
     for record in reader.objects(&query(project)).await?.items {
         let doc = FormerSecretsDoc::from_document(&record.id, &record.doc)?;
         all.add(&doc.type_name, &doc.native_id, doc.paths);
         all.add_digests(&doc.type_name, &doc.digests);
     }
-    Ok(all)
+    Ok(())
 }
 
 /// Adds the digests of the secrets of managed objects, which discovery finds as unmanaged once they are renamed
 /// outside.
 pub fn add_managed(all: &mut FormerSecrets, rows: &[Row], hints: &PluginHints) {
-    for (type_name, digests) in managed_digests(rows, hints) {
-        all.add_digests(type_name, &digests);
+    for object in rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current)) {
+        all.add_digests(&object.type_name, &secret_digests(object, hints));
     }
-}
-
-/// The digests that [`add_managed`] adds, for each object with its type.
-pub fn managed_digests<'r>(
-    rows: &'r [Row],
-    hints: &'r PluginHints,
-) -> impl Iterator<Item = (&'r TypeName, Vec<(Path, Digest)>)> {
-    let objects = rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current));
-    objects.map(move |object| (&object.type_name, secret_digests(object, hints)))
 }
 
 /// The digests of an object's secrets, with their paths. Content that can be given in several properties is listed

@@ -7,7 +7,14 @@ pub mod kept_write_only;
 pub mod later_secrets;
 pub mod users;
 
-use formwork_core_model::{ExprLeaf, Part, Visibility};
+use formwork_core_model::{ExprLeaf, Part, Row, Stored, Visibility};
+use formwork_planner::IgnoredChanges;
+
+/// One of a row's values without its ignored parts, which an apply copies from the live object.
+pub(crate) fn managed(row: &Row, value: &Stored) -> Stored {
+    let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
+    ignored.map_or_else(|| value.clone(), |ignored| ignored.removed_from(value))
+}
 
 /// Whether a declared leaf is a secret, or contains or refers to one.
 pub fn is_secret(leaf: &ExprLeaf) -> bool {

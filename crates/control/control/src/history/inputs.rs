@@ -1,4 +1,4 @@
-//! Masks the values in an operation's history that have become secret since.
+//! Masks the variables and settings of past operations that have become secret since.
 
 use super::History;
 use formwork_commands::records::stacks::secret_outputs::secret_output_names;
@@ -25,7 +25,7 @@ impl History {
             let places = secrets.of_label(Some(&change.stack), &change.logical_id);
             let places: Vec<Path> = places.iter().map(|place| Path::root().key(place.to_string())).collect();
             for setting in &mut change.details.settings {
-                secrets.conceal_change(
+                secrets.index.mask_change(
                     setting.before.as_mut(),
                     setting.after.as_mut(),
                     &Path::root(),
@@ -36,7 +36,7 @@ impl History {
         let outputs = secret_output_names(&*self.services.reader, &record.stacks).await?;
         for setting in planned.settings.iter_mut().filter(|setting| setting.kind == "output") {
             for value in [&mut setting.before, &mut setting.after].into_iter().flatten() {
-                if outputs.contains(&setting.name) || !secrets.paths_in(value, &Path::root(), &[]).is_empty()
+                if outputs.contains(&setting.name) || !secrets.index.find(value, &Path::root(), &[]).is_empty()
                 {
                     *value = mask();
                 }
@@ -91,7 +91,7 @@ impl History {
         let secrets = secrets_since(&self.services, &stacks, Moment::from_record(oldest)).await?;
         for ShownOperation { about, dropped, .. } in operations {
             for (_, value) in about.variables.iter_mut().filter(|(name, _)| dropped.contains(*name)) {
-                if !secrets.paths_in(value, &Path::root(), &[]).is_empty() {
+                if !secrets.index.find(value, &Path::root(), &[]).is_empty() {
                     *value = mask();
                 }
             }
