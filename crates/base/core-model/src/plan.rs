@@ -535,10 +535,15 @@ impl Plan {
     pub fn hash(&self) -> PlanHash {
         use sha2::{Digest as _, Sha256};
         // `files` has the digests that count. Stored hashes do not cover those that steps pass on to their rows.
-        if self.steps.iter().any(|step| !step.metadata.files.is_empty()) {
+        // Pasted secrets are marked only when the confirmed plan starts.
+        if self.steps.iter().any(|step| !step.metadata.files.is_empty() || !step.pasted().is_empty()) {
             let mut shown = self.clone();
             for step in &mut shown.steps {
                 step.metadata.files.clear();
+                if let Some(recorded) = step.recorded.as_mut().filter(|recorded| !recorded.pasted.is_empty()) {
+                    recorded.pasted.clear();
+                    step.recorded.take_if(|recorded| **recorded == crate::RecordedValues::default());
+                }
             }
             return shown.hash();
         }

@@ -3,7 +3,7 @@
 //! An undo sends values that no declaration has, such as a provider's default or a change from outside. They must not
 //! come to count as declared: a default stays undeclared, a reference stays one, and drift stays drift.
 
-use crate::{Digest, Object, Path, Segment, Stored, Tree};
+use crate::{Digest, Object, Path, Segment, Step, Stored, Tree};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,16 @@ pub struct RecordedValues {
     pub sent: Vec<(Path, Option<Stored>)>,
     /// The parts of [`Object::echo`].
     pub echo: Vec<(Path, Option<Stored>)>,
+    /// The paths of the sent values into which somebody has pasted a secret. They are sent as secrets, and never recorded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pasted: Vec<Path>,
+}
+
+impl Step {
+    /// Its [pasted](RecordedValues::pasted) paths.
+    pub fn pasted(&self) -> &[Path] {
+        self.recorded.as_ref().map_or(&[], |recorded| &recorded.pasted)
+    }
 }
 
 impl RecordedValues {

@@ -36,12 +36,15 @@ impl CallBuilder<'_> {
         let row = self.progress.row_for(&step.row).ok_or_else(|| missing_object(step))?;
         let kind = self.progress.kind(key);
         let earlier = self.progress.intent(key);
-        let pending_call = match pending_call {
+        let mut pending_call = match pending_call {
             PendingCall::Send(prepared) | PendingCall::Repeat(prepared) if kind == IntentKind::Update => {
                 PendingCall::Send(self.values.with_live_values(step, row, prepared))
             }
             other => other,
         };
+        if let PendingCall::Send(prepared) | PendingCall::Repeat(prepared) = &mut pending_call {
+            self.values.conceal_pasted(step, prepared);
+        }
         let object = acted_on(row, step, kind, &pending_call);
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));

@@ -258,12 +258,14 @@ impl Formations {
         if !is_saved {
             return Ok(PlannedForma { settings, ..preview.shown.into() });
         }
+        let concealed = preview.prepared.stack_secrets.concealed_plan(&unnamed, |step| step.row.existing().is_some());
         let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
         inputs.notes = inputs.notes.saved(caller);
         let kept = SavePlan {
             hash: shown.hash,
             secrets: &secrets,
             plan: &unnamed,
+            concealed,
             existing: existing.as_ref(),
             template: checked.to_store(),
             options,

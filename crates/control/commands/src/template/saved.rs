@@ -10,7 +10,7 @@ use crate::records::formations::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use formwork_access::authorise::{self, Permit};
-use formwork_core_model::reserved::OBSERVED_SLOT;
+use formwork_core_model::reserved::{OBSERVED_SLOT, PLAN_SLOT};
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
     Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, digest_of, read_stored,
@@ -88,6 +88,8 @@ pub(crate) struct SavePlan<'a> {
     pub(super) hash: PlanHash,
     pub(crate) secrets: &'a SecretSlots,
     pub(crate) plan: &'a Arc<Plan>,
+    /// The plan without the live values that may have a secret. The whole one is then stored encrypted.
+    pub(super) concealed: Option<Plan>,
     pub(super) existing: Option<&'a FormationRecord>,
     pub(crate) template: &'a Json,
     pub(super) options: &'a RequestOptions,
@@ -97,7 +99,7 @@ pub(crate) struct SavePlan<'a> {
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, options, mut inputs } = kept;
+        let SavePlan { hash, secrets, plan, concealed, existing, template, options, mut inputs } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let observed = serde_json::to_vec(&std::mem::take(&mut inputs.observed)).ok();
         let own = ApplyInputs {
@@ -115,11 +117,13 @@ impl Formations {
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
             self.services.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
         };
+        let whole = concealed.is_some().then(|| (SlotId::from(PLAN_SLOT), Secret::new(serde_json::json!(plan))));
+        let slots = secrets.iter().chain(whole.as_ref().map(|(slot, plan)| (slot, plan)));
         let saved = SavedPlan {
             hash,
             project: plan.project.clone(),
-            plan: plan.clone(),
-            slots: secrets.iter().map(|(slot, secret)| (slot.clone(), seal(slot, secret))).collect(),
+            plan: concealed.map_or_else(|| plan.clone(), Arc::new),
+            slots: slots.map(|(slot, secret)| (slot.clone(), seal(slot, secret))).collect(),
             request: serde_json::to_value(Saved { inputs, own }).unwrap_or_default(),
             created_at: self.services.clock.now(),
         };
@@ -132,6 +136,15 @@ impl Formations {
         let saved =
             reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(principal, &saved.project));
         saved.ok_or_else(|| ControlError::not_found("Plan", &hash.to_string()))
+    }
+
+    /// The plan to run, of which the stored one may conceal some values.
+    fn whole_plan(&self, saved: &SavedPlan) -> Result<Arc<Plan>, ControlError> {
+        let Some((slot, sealed)) = saved.slots.iter().find(|(slot, _)| slot.as_str() == PLAN_SLOT) else {
+            return Ok(Arc::clone(&saved.plan));
+        };
+        let plan = Plan::deserialize(self.open_slot(saved.hash, slot, sealed)?.expose());
+        plan.map(Arc::new).map_err(|_| ControlError::not_found("Plan", &saved.hash.to_string()))
     }
 
     /// Decodes the inputs of a saved plan, with its observations.
@@ -164,7 +177,7 @@ impl Formations {
             if !authorise::may(principal, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
-            let mut plan = Arc::clone(&saved.plan);
+            let mut plan = self.whole_plan(&saved)?;
             let mut rows = Vec::new();
             if let Some(stack) = &request.formation {
                 rows = self.services.reader.rows(stack).await?;
@@ -331,11 +344,11 @@ impl Formations {
             check_planned_for(request.environment.as_ref(), options)?;
             self.pipeline.assessor.restore_versions(&saved.plan, &inputs).await?;
             let mut secrets = SecretSlots::new();
-            for (slot, sealed) in &saved.slots {
+            for (slot, sealed) in saved.slots.iter().filter(|(slot, _)| slot.as_str() != PLAN_SLOT) {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
             }
             let operation = OperationId::from(ids::mint("form_op"));
-            let mut plan = Plan::clone(&saved.plan);
+            let mut plan = Arc::unwrap_or_clone(self.whole_plan(&saved)?);
             let new_name = if request.formation.is_none() { name } else { None };
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(&caller, id, request, &inputs.notes, &operation).await?,

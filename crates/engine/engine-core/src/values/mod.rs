@@ -4,6 +4,7 @@ mod change;
 pub(crate) mod ignoring;
 mod marking;
 pub(crate) mod omitted;
+mod pasted;
 mod unremoved;
 
 use crate::progress::Progress;
@@ -89,6 +90,7 @@ impl Values<'_> {
         if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = outcome
             && let Some(recorded) = &step.recorded
         {
+            self.forget_pasted(step, object);
             recorded.apply_to(object);
             self.note_unset(step, object, false);
         }
