@@ -59,6 +59,17 @@ pub(crate) trait LocalType: Send + Sync {
         token: Option<ClientToken>,
     ) -> Result<Object, Fault>;
 
+    /// Like [`create`](Self::create), with the paths of the secrets in the properties. They matter only to a file.
+    fn create_with_secrets(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
+        token: Option<ClientToken>,
+        _secrets: &[formwork_model::Path],
+    ) -> Result<Object, Fault> {
+        self.create(context, properties, token)
+    }
+
     /// An object's properties; `None` if it is gone.
     fn read(&self, context: &LocalContext, id: &str, options: ReadOptions<'_>)
     -> Result<Option<Json>, Fault>;

@@ -210,10 +210,10 @@ impl ResourcePlugin for LocalPlugin {
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
-        let CreateRequest { resource_type, properties, target_config, .. } = request;
+        let CreateRequest { resource_type, properties, target_config, secret_paths, .. } = request;
         let token = context.token;
         let act = move |local_type: &dyn LocalType, local: &LocalContext| {
-            let created = local_type.create(local, properties.expose(), token);
+            let created = local_type.create_with_secrets(local, properties.expose(), token, &secret_paths);
             // Each write also removes the temporary files that killed processes have left nearby.
             created.inspect(|object| local.root.remove_leftovers(&object.native_id))
         };

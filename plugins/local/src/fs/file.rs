@@ -92,10 +92,20 @@ impl LocalType for FileType {
         &self,
         context: &LocalContext,
         properties: &Json,
+        token: Option<ClientToken>,
+    ) -> Result<Object, Fault> {
+        self.create_with_secrets(context, properties, token, &[])
+    }
+
+    fn create_with_secrets(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
         _: Option<ClientToken>,
+        secrets: &[Path],
     ) -> Result<Object, Fault> {
         let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
-        let is_secret = content.form == ContentForm::Secret;
+        let is_secret = content.form == ContentForm::Secret || secrets.contains(&Path::of([content.form.property()]));
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
         let parent = with_parent_hint(context.root.parent_of(&path))?;
         // Fail before the note is written, which would otherwise apply to the existing file.
