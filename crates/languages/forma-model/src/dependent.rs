@@ -149,7 +149,7 @@ fn elements(value: &Expr) -> Option<Vec<Expr>> {
 }
 
 /// A value in which the smallest parts that differ from `other` are secret.
-fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Refusal>) -> Expr {
+pub(crate) fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Refusal>) -> Expr {
     if is_same(value, other) {
         return value.clone();
     }

@@ -62,7 +62,7 @@ fn lacks_member(value: &Expr, key: &str) -> bool {
 }
 
 /// Maps each child of an array or object. `change` gets a member's key, or `None` for an element.
-fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
+pub(crate) fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
     let member = |(name, child): (std::sync::Arc<str>, Expr)| {
         let child = change(Some(&name), child);
         (name, child)

@@ -1,11 +1,14 @@
-//! Masks, for display, the variables of a forma that are not marked as secret but are used only in secrets.
+//! Hides the variables of a forma that are not marked as secret, but are used as secrets.
 
+use crate::dependent::marked;
 use crate::forma::Forma;
+use crate::implied::children;
 use crate::inputs::add_scalars;
 use crate::literals::without_prefix;
 use crate::wire::MASK;
-use formwork_core_model::{Expr, ExprLeaf, Json, Part, Secret, Segment, as_text};
-use formwork_secret::{Redactor, repeats_variable};
+use formwork_core_model::setting_names::OBJECT_NAMES;
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Secret, Segment, as_text};
+use formwork_secret::{Redactor, may_be_word, repeats_variable};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -44,6 +47,45 @@ impl Forma {
         }
         values.retain(|value| texts.is_only_secret(value));
         texts.secret.iter().chain(&values).map(|text| Secret::new(without_prefix(text).to_owned())).collect()
+    }
+
+    /// Makes secret each property and output that repeats an environment variable which is a whole secret elsewhere. `values` has
+    /// the value of each variable that was read.
+    pub fn mark_copies(&mut self, values: &[Arc<str>]) {
+        if values.is_empty() {
+            return;
+        }
+        let texts = self.texts();
+        let mut copied = Redactor::new();
+        for value in values.iter().filter(|value| texts.secret.iter().any(|secret| secret == &***value)) {
+            // A weak password may equal a user's name by chance.
+            let is_shared = may_be_word(value) && values.iter().filter(|other| *other == value).count() > 1;
+            if !is_shared && !self.shows_anyway(value) {
+                copied.add(&Secret::new(value.to_string()));
+            }
+        }
+        if copied.is_empty() {
+            return;
+        }
+        let properties = self.resources.iter_mut().map(|resource| &mut resource.properties);
+        let outputs = self.stacks.iter_mut().flat_map(|stack| stack.outputs.values_mut());
+        for value in properties.chain(outputs).chain(self.outputs.values_mut()) {
+            *value = with_secret_copies(std::mem::take(value), &copied);
+        }
+    }
+
+    /// Whether a text is in the source, or in the name of a resource or of its object.
+    fn shows_anyway(&self, text: &str) -> bool {
+        let mut names = Vec::new();
+        for resource in &self.resources {
+            names.push(resource.label.to_string());
+            for (key, value) in resource.properties.members().unwrap_or_default() {
+                if resource.schema.identifies(&key) || OBJECT_NAMES.contains(&&*key) {
+                    add_literals(&value, &mut names);
+                }
+            }
+        }
+        names.iter().any(|name| name.contains(text)) || self.source_map.files.iter().any(|file| file.text.contains(text))
     }
 
     fn texts(&self) -> Texts {
@@ -107,6 +149,20 @@ impl Texts {
             |secret: &String| secret.contains(text) || matches!(redactor.redact(secret), Cow::Owned(_));
         let is_in_public = |public: &String| repeats_variable(public, text);
         !text.is_empty() && self.secret.iter().any(is_in_secret) && !self.public.iter().any(is_in_public)
+    }
+}
+
+/// A value in which each string that contains one of the `secrets` is secret.
+fn with_secret_copies(value: Expr, secrets: &Redactor) -> Expr {
+    match &value {
+        Expr::Leaf(leaf) if is_secret(leaf) => value,
+        Expr::Leaf(_) | Expr::Plain(Json::String(_)) => {
+            let mut texts = Vec::new();
+            add_literals(&value, &mut texts);
+            let is_copy = texts.iter().any(|text| secrets.redact(text) != *text);
+            if is_copy { marked(&value, None, &Path::root(), &mut Vec::new()) } else { value }
+        }
+        _ => children(value, &|_, child| with_secret_copies(child, secrets)),
     }
 }
 

@@ -37,6 +37,17 @@ impl Record {
         self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
     }
 
+    /// The value of each environment variable that was read.
+    pub(super) fn environment(&self) -> Vec<Arc<str>> {
+        let variables = self.answers.iter().filter(|(uri, _)| uri.starts_with("env:"));
+        variables
+            .filter_map(|(_, (answers, _))| match answers.first() {
+                Some(Ok(Some(Resource::Text(value)))) => Some(Arc::clone(value)),
+                _ => None,
+            })
+            .collect()
+    }
+
     /// The next recorded answer for a URI, or the last one if all are used; `None` if the URI was never read.
     fn repeat(&mut self, uri: &str) -> Option<ReadResult> {
         let (answers, repeated) = self.answers.get_mut(uri)?;

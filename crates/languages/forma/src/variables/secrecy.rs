@@ -67,6 +67,18 @@ impl Secrecy {
         &self,
         evaluator: &Evaluator,
         request: &FormaRequest<'_>,
+        repeating: impl FnMut(&mut dyn FnMut()),
+    ) -> EvaluationResult {
+        let (mut forma, warnings) = self.evaluate_variables(evaluator, request, repeating)?;
+        forma.mark_copies(&self.record.lock().environment());
+        Ok((forma, warnings))
+    }
+
+    /// Like [`Self::evaluate`], without the secrets that come from environment variables.
+    fn evaluate_variables(
+        &self,
+        evaluator: &Evaluator,
+        request: &FormaRequest<'_>,
         mut repeating: impl FnMut(&mut dyn FnMut()),
     ) -> EvaluationResult {
         let holding = request.expander.map(|expander| Holding::new(expander, &self.record));
