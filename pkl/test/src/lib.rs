@@ -9,4 +9,4 @@ mod results;
 mod run;
 
 pub use results::{Count, Failure, FailureKind, Group, ModuleResults, TestError};
-pub use run::{Expected, RunError, Tested, run};
+pub use run::{EditExamples, Expected, RunError, Tested, run};

@@ -49,6 +49,9 @@ impl From<Error> for RunError {
     }
 }
 
+/// Edits all examples of a module before they are compared, shown or saved.
+pub type EditExamples<'a> = &'a dyn Fn(Vec<&mut Tree>);
+
 /// One example, rendered as in a file of examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Example {
@@ -71,7 +74,7 @@ struct Examples {
 ///
 /// # Errors
 /// The module or the expected examples can't be evaluated. A test that fails is a result, no error.
-pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected) -> Result<Tested, RunError> {
+pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected, edit: EditExamples<'_>) -> Result<Tested, RunError> {
     let found = evaluator.session(module, |session| {
         let results = ModuleResults {
             module: session.name().to_owned(),
@@ -89,12 +92,12 @@ pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected) ->
             return Ok((ModuleResults { error: Some(error), ..results }, None));
         }
         let facts = facts(session)?;
-        let examples = examples(session)?;
+        let examples = examples(session, edit)?;
         Ok((ModuleResults { facts, ..results }, examples))
     })?;
     match found {
         (results, None) => Ok(Tested { results, expected: None, actual: None }),
-        (results, Some((tree, examples))) => check_examples(evaluator, results, &tree, &examples, expected),
+        (results, Some((tree, examples))) => check_examples(evaluator, results, &tree, &examples, expected, edit),
     }
 }
 
@@ -155,7 +158,7 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
 
 /// Evaluates a module's `examples`. Returns the value from which the file of examples is rendered, and the groups with
 /// each example rendered by itself; `None` if `examples` is null.
-fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>)>, Error> {
+fn examples(session: &mut Session<'_, '_>, edit: EditExamples<'_>) -> Result<Option<(Tree, Vec<Examples>)>, Error> {
     let Some(items) = property_items(session, "examples")? else { return Ok(None) };
     let mut groups = Vec::new();
     let mut trees = Vec::new();
@@ -191,6 +194,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
         trees.push((key, values));
         groups.push(group);
     }
+    edit(trees.iter_mut().flat_map(|(_, values)| values).collect());
     let tree = document(&trees);
     // Work out the line on which each example starts in the rendered file. Line 1 is `examples {`.
     let mut line = 2;
@@ -272,6 +276,7 @@ fn check_examples(
     tree: &Tree,
     actual: &[Examples],
     expected: &Expected,
+    edit: EditExamples<'_>,
 ) -> Result<Tested, RunError> {
     let Some(text) = &expected.text else {
         let has_no_errors = actual.iter().all(|group| group.errors.is_empty());
@@ -280,7 +285,7 @@ fn check_examples(
         let expected = if has_no_errors { Some(rendered(tree)?) } else { None };
         return Ok(Tested { results, expected, actual: None });
     };
-    let known = expected_examples(evaluator, &expected.uri, text)?;
+    let known = expected_examples(evaluator, &expected.uri, text, edit)?;
     for group in actual {
         let other = known.iter().find(|other| other.name == group.name);
         results.examples.push(compare_group(group, other, expected));
@@ -310,14 +315,14 @@ fn written(group: &Examples) -> Group {
 }
 
 /// Evaluates the file of expected output, which is itself a Pkl module, and returns its groups.
-fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str) -> Result<Vec<Examples>, RunError> {
+fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str, edit: EditExamples<'_>) -> Result<Vec<Examples>, RunError> {
     let module = ModuleSource::Text { uri: uri.to_owned(), text: text.to_owned() };
     let found = evaluator.session(&module, |session| {
         let module = session.module();
         if session.find_property(module, "examples")?.is_none() {
             return Ok(None);
         }
-        examples(session)
+        examples(session, edit)
     })?;
     let Some((_, mut groups)) = found else {
         let path = file_path(uri).map_or_else(|| uri.to_owned(), |path| path.display().to_string());

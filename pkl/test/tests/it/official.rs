@@ -73,7 +73,7 @@ fn ours(directory: &Path, module: &Path) -> (String, String) {
     let text = fs::read_to_string(beside("-expected.pcf")).ok();
     let uri = |ending: &str| format!("file://{}", beside(ending));
     let expected = Expected { uri: uri("-expected.pcf"), text, actual_uri: uri("-actual.pcf") };
-    let mut tested = pkl_test::run(&evaluator, &source, &expected).unwrap();
+    let mut tested = pkl_test::run(&evaluator, &source, &expected, &|_| {}).unwrap();
     // The official command shows these in another form, if at all.
     tested.results.drop_values();
     let _ = fs::remove_file(beside("-actual.pcf"));

@@ -5,6 +5,7 @@
 mod download;
 mod eval;
 mod evaluator;
+mod example_secrets;
 mod files;
 mod format;
 mod imports;

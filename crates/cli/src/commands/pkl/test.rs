@@ -158,7 +158,7 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
         _ => module.uri().to_owned(),
     };
     let files = Expected { uri: uri(&expected), text, actual_uri: uri(&actual) };
-    let tested = pkl_test::run(&host.evaluator, &module.source, &files);
+    let tested = pkl_test::run(&host.evaluator, &module.source, &files, &super::example_secrets::mask);
     let tested = tested.map_err(|error| match error {
         RunError::Evaluation(error) => host.linked(*error).into(),
         error @ RunError::Expected { .. } => PklError::Test(error),

@@ -146,6 +146,26 @@ facts { ["f"] { files.every((it) -> it.path == "b"); opaque == null; opaque.toMa
 }
 
 #[test]
+fn examples_are_saved_and_compared_without_their_opaque_values() {
+    let home = Home::new();
+    let module = r#"amends "pkl:test"
+import "@formae/formae.pkl"
+local key = formae.value("canary").opaque
+examples { ["e"] { key; "copy of canary"; "url:\(key)"; formae.value("public") } }
+"#;
+    home.write("t.pkl", module);
+    test(&home, &["t.pkl"]);
+    test(&home, &["t.pkl"]).ok();
+    home.write("t.pkl", module.replace("copy of", "another"));
+    let mut shown = test(&home, &["t.pkl"]).exits(1).stdout;
+    for file in ["t.pkl-expected.pcf", "t.pkl-actual.pcf"] {
+        shown += &fs::read_to_string(home.path().join(file)).expect("written");
+    }
+    assert!(["another (secret)", "url:${…}", "public"].iter().all(|text| shown.contains(text)), "{shown}");
+    assert!(!shown.contains("canary"), "{shown}");
+}
+
+#[test]
 fn an_error_in_a_test_shows_no_opaque_value() {
     let home = Home::new();
     let module = r#"amends "pkl:test"
