@@ -124,20 +124,23 @@ pub fn holds_credential(name: &str) -> bool {
 
 /// Whether everything in a provider's variable, setting or block of this name is kept out of messages.
 pub fn mentions_credential(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    contains_any(&name, CREDENTIALS)
-        || contains_any(&name, &["credentials", "key"])
-        || name.ends_with("_pass")
+    let lower = name.to_ascii_lowercase();
+    let has_word = contains_any(&lower, CREDENTIALS) || contains_any(&lower, &["credentials", "key"]);
+    !is_endpoint(name) && (has_word || lower.ends_with("_pass"))
+}
+
+/// Whether a setting is the address of a service, which may be one for credentials. AWS names each only after its service.
+fn is_endpoint(name: &str) -> bool {
+    has_last_word(name, &["endpoint", "secretsmanager"]) || folded(name).starts_with("awsendpointurl")
 }
 
 /// Whether a target's setting is stored as a secret, although nothing marks it.
 pub fn is_sealed_in_targets(name: &str) -> bool {
     // An address stays readable, since it tells two targets apart.
     let is_likely = holds_credential(name) && !has_last_word(name, METHODS) && !selects_server(name);
-    let name = folded(name);
-    is_likely
-        || contains_any(&name, CREDENTIALS)
-        || contains_any(&name, &["apikey", "credential", "privatekey"])
+    let lower = folded(name);
+    let has_word = contains_any(&lower, CREDENTIALS) || contains_any(&lower, &["apikey", "credential", "privatekey"]);
+    is_likely || has_word && !is_endpoint(name)
 }
 
 /// Whether a setting holds an address together with a login, as `dsn` does.
@@ -424,6 +427,13 @@ mod tests {
             "dsn vault_addr https_proxy namespace",
             "proxy_password root_passphrase database_user",
         );
+    }
+
+    #[test]
+    fn the_endpoint_of_a_service_for_secrets_is_no_secret() {
+        for question in [is_sealed_in_targets, mentions_credential] {
+            check(question, "endpoint_token", "secretsmanager secret_manager_custom_endpoint AWS_ENDPOINT_URL_SECRETS_MANAGER");
+        }
     }
 
     #[test]
