@@ -74,7 +74,12 @@ struct Examples {
 ///
 /// # Errors
 /// The module or the expected examples can't be evaluated. A test that fails is a result, no error.
-pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected, edit: EditExamples<'_>) -> Result<Tested, RunError> {
+pub fn run(
+    evaluator: &Evaluator,
+    module: &ModuleSource,
+    expected: &Expected,
+    edit: EditExamples<'_>,
+) -> Result<Tested, RunError> {
     let found = evaluator.session(module, |session| {
         let results = ModuleResults {
             module: session.name().to_owned(),
@@ -97,7 +102,9 @@ pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected, ed
     })?;
     match found {
         (results, None) => Ok(Tested { results, expected: None, actual: None }),
-        (results, Some((tree, examples))) => check_examples(evaluator, results, &tree, &examples, expected, edit),
+        (results, Some((tree, examples))) => {
+            check_examples(evaluator, results, &tree, &examples, expected, edit)
+        }
     }
 }
 
@@ -158,7 +165,10 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
 
 /// Evaluates a module's `examples`. Returns the value from which the file of examples is rendered, and the groups with
 /// each example rendered by itself; `None` if `examples` is null.
-fn examples(session: &mut Session<'_, '_>, edit: EditExamples<'_>) -> Result<Option<(Tree, Vec<Examples>)>, Error> {
+fn examples(
+    session: &mut Session<'_, '_>,
+    edit: EditExamples<'_>,
+) -> Result<Option<(Tree, Vec<Examples>)>, Error> {
     let Some(items) = property_items(session, "examples")? else { return Ok(None) };
     let mut groups = Vec::new();
     let mut trees = Vec::new();
@@ -315,7 +325,12 @@ fn written(group: &Examples) -> Group {
 }
 
 /// Evaluates the file of expected output, which is itself a Pkl module, and returns its groups.
-fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str, edit: EditExamples<'_>) -> Result<Vec<Examples>, RunError> {
+fn expected_examples(
+    evaluator: &Evaluator,
+    uri: &str,
+    text: &str,
+    edit: EditExamples<'_>,
+) -> Result<Vec<Examples>, RunError> {
     let module = ModuleSource::Text { uri: uri.to_owned(), text: text.to_owned() };
     let found = evaluator.session(&module, |session| {
         let module = session.module();

@@ -540,7 +540,8 @@ impl Plan {
             let mut shown = self.clone();
             for step in &mut shown.steps {
                 step.metadata.files.clear();
-                if let Some(recorded) = step.recorded.as_mut().filter(|recorded| !recorded.pasted.is_empty()) {
+                if let Some(recorded) = step.recorded.as_mut().filter(|recorded| !recorded.pasted.is_empty())
+                {
                     recorded.pasted.clear();
                     step.recorded.take_if(|recorded| **recorded == crate::RecordedValues::default());
                 }

@@ -139,7 +139,8 @@ pub fn is_sealed_in_targets(name: &str) -> bool {
     // An address stays readable, since it tells two targets apart.
     let is_likely = holds_credential(name) && !has_last_word(name, METHODS) && !selects_server(name);
     let lower = folded(name);
-    let has_word = contains_any(&lower, CREDENTIALS) || contains_any(&lower, &["apikey", "credential", "privatekey"]);
+    let has_word =
+        contains_any(&lower, CREDENTIALS) || contains_any(&lower, &["apikey", "credential", "privatekey"]);
     is_likely || has_word && !is_endpoint(name)
 }
 
@@ -432,7 +433,11 @@ mod tests {
     #[test]
     fn the_endpoint_of_a_service_for_secrets_is_no_secret() {
         for question in [is_sealed_in_targets, mentions_credential] {
-            check(question, "endpoint_token", "secretsmanager secret_manager_custom_endpoint AWS_ENDPOINT_URL_SECRETS_MANAGER");
+            check(
+                question,
+                "endpoint_token",
+                "secretsmanager secret_manager_custom_endpoint AWS_ENDPOINT_URL_SECRETS_MANAGER",
+            );
         }
     }
 

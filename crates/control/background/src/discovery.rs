@@ -1,9 +1,9 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
 
+use crate::activity::Activity;
 use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
 use crate::health::HealthMonitor;
-use crate::activity::Activity;
 use formwork_access::actors::system_principal;
 use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;

@@ -159,8 +159,10 @@ impl Formae {
             let of_rows = preview.prepared.rows.iter().map(|row| row.stack.clone());
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
-            let concealed =
-                preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, |step| step.row.existing().is_some());
+            let concealed = preview
+                .prepared
+                .stack_secrets
+                .concealed_plan(&preview.shown.plan, |step| step.row.existing().is_some());
             let snapshot =
                 plan_snapshot(&self.pipeline, &self.services.catalog, request, &preview.prepared).await?;
             let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;

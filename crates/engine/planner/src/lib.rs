@@ -70,16 +70,16 @@ pub use planning::{
     KeptDrift, ResourceKey, RowSkip, SkipReason, Skips, dropped_rows, key_of_row, with_dependents,
 };
 pub use planning::{
-    RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, follow_moved, is_placeholder,
-    name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object, replaced_in_group,
-    request_replacement,
+    RowEdit, RowMove, Upstreams, add_edit, adopted_certainty, can_rename, conceal_like, follow_moved,
+    is_placeholder, name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object,
+    replaced_in_group, request_replacement,
 };
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;
-pub use secret_index::{DigestsByKeys, SecretIndex};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{
     Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, WatchedValue, plan, plan_with,
 };
 pub use secrecy::{is_write_only, secret_paths};
+pub use secret_index::{DigestsByKeys, SecretIndex};

@@ -35,7 +35,8 @@ pub fn has_frame(text: &str) -> bool {
 /// Whether a string has a secret encoded in it.
 pub fn has_embedded_secret(text: &str) -> bool {
     text.split([OPENING, CLOSING]).skip(1).step_by(2).any(|encoded| {
-        let token: Json = serde_json::from_slice(&STANDARD.decode(encoded).unwrap_or_default()).unwrap_or_default();
+        let token: Json =
+            serde_json::from_slice(&STANDARD.decode(encoded).unwrap_or_default()).unwrap_or_default();
         token[CALL] == SECRET || token[CALL] == OPAQUE
     })
 }

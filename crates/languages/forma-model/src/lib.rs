@@ -54,6 +54,7 @@ pub use forma::{
     Adoption, ClassDefaults, Description, Forma, Named, Output, Policy, Resource, Selection,
     SensitiveVariable, Stack, Target, TypeSchema,
 };
+pub use frames::has_embedded_secret;
 pub use implied::secret;
 pub use inputs::SourceInputs;
 pub use literals::is_sealed_literal;

@@ -85,7 +85,8 @@ impl Forma {
                 }
             }
         }
-        names.iter().any(|name| name.contains(text)) || self.source_map.files.iter().any(|file| file.text.contains(text))
+        names.iter().any(|name| name.contains(text))
+            || self.source_map.files.iter().any(|file| file.text.contains(text))
     }
 
     fn texts(&self) -> Texts {

@@ -34,6 +34,6 @@ pub use formwork_forma_model::{
     Adoption, Annotations, Awaited, Description, DesireRequest, Forma, ImportedRoot, Lookup, LookupKind,
     MergeError, Named, PartOwner, Policy, Resource, RootCandidate, RootState, Safeguards, Schemas, Selection,
     SensitiveVariable, SourceInputs, Stack, StateQuestion, Target, TypeSchema, Waiting, desired,
-    is_forma_stack, platform, stack_id, versions, without_encoding,
+    has_embedded_secret, is_forma_stack, platform, stack_id, versions, without_encoding,
 };
 pub use lower::{FormaError, FormaRequest, Invalid, detail_of, evaluate, properties, syntax_diagnostic};

@@ -105,7 +105,8 @@ impl LocalType for FileType {
         secrets: &[Path],
     ) -> Result<Object, Fault> {
         let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
-        let is_secret = content.form == ContentForm::Secret || secrets.contains(&Path::of([content.form.property()]));
+        let is_secret =
+            content.form == ContentForm::Secret || secrets.contains(&Path::of([content.form.property()]));
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
         let parent = with_parent_hint(context.root.parent_of(&path))?;
         // Fail before the note is written, which would otherwise apply to the existing file.

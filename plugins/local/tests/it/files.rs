@@ -1,7 +1,7 @@
 //! Directories, files and links: what is there is what is shown.
 
-use crate::support::{DIRECTORY, FILE, SYMLINK, Site, refused, shown, succeeded};
-use formwork_plugin::OperationErrorCode as Code;
+use crate::support::{DIRECTORY, FILE, SYMLINK, Site, context, refused, shown, succeeded};
+use formwork_plugin::{OperationErrorCode as Code, ResourcePlugin as _};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -103,6 +103,26 @@ async fn a_secret_file_stays_secret_to_its_owner_when_the_records_are_lost() {
     for (id, made) in [("s", secret), ("c", clear)] {
         assert_eq!(shown(site.read_as(FILE, id, true, Some(made.clone())).await), made);
     }
+}
+
+#[tokio::test]
+async fn a_new_file_with_a_secret_in_its_content_is_private_and_an_existing_one_keeps_its_mode() {
+    let site = Site::new();
+    for (path, declared, expected) in [("new", None, 0o600), ("shared", Some("0640"), 0o640)] {
+        let mut properties = json!({ "path": path, "content": "correct horse" });
+        properties.as_object_mut().unwrap().extend(declared.map(|mode| ("mode".to_owned(), mode.into())));
+        let request = formwork_plugin::CreateRequest {
+            resource_type: FILE.into(),
+            properties: formwork_model::Secret::new(properties),
+            target_config: formwork_model::Secret::new(site.config()),
+            secret_paths: vec![formwork_model::Path::of(["content"])],
+        };
+        site.plugin.create(&context(None), request).await.unwrap();
+        assert_eq!(fs::metadata(site.path(path)).unwrap().mode() & 0o777, expected);
+    }
+    let (old, _) = site.made(FILE, json!({ "path": "old", "content": "plain" })).await;
+    site.update(FILE, &old, json!({ "path": "old", "content": "correct horse" })).await;
+    assert_eq!(fs::metadata(site.path("old")).unwrap().mode() & 0o777, 0o644);
 }
 
 #[tokio::test]

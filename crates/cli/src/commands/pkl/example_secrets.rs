@@ -20,9 +20,9 @@ pub(super) fn mask(mut examples: Vec<&mut Tree>) {
         visit(example, &mut |tree| {
             let Tree::String(text) = tree else { return };
             if has_embedded_secret(text) {
-                *text = without_encoding(text).as_ref().into();
+                *text = without_encoding(text).into_owned().into();
             }
-            *text = secrets.redact(text).as_ref().into();
+            *text = secrets.redact(text).into_owned().into();
         });
     }
 }
@@ -49,8 +49,12 @@ fn members(tree: &mut Tree) -> Vec<(&str, &mut Tree)> {
         if let Tree::String(name) = key { name } else { "" }
     }
     match tree {
-        Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => items.iter_mut().map(|item| ("", item)).collect(),
-        Tree::Map(entries) | Tree::Mapping(entries) => entries.iter_mut().map(|(key, value)| (name(key), value)).collect(),
+        Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => {
+            items.iter_mut().map(|item| ("", item)).collect()
+        }
+        Tree::Map(entries) | Tree::Mapping(entries) => {
+            entries.iter_mut().map(|(key, value)| (name(key), value)).collect()
+        }
         Tree::Typed(object) => object.properties.iter_mut().map(|(name, value)| (&**name, value)).collect(),
         Tree::Pair(pair) => vec![("", &mut pair.0), ("", &mut pair.1)],
         Tree::Dynamic(members) => members

@@ -5,8 +5,9 @@ use super::patch::PatchCompleter;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object, Observation,
-    Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName, is_target_stack,
+    Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,
+    Observation, Path, Plan, ProjectId, ResourceDesired, Row, RowId, Secret, StackId, Stored, TypeName,
+    is_target_stack,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::import_calls::{Instance, Instances};
@@ -220,7 +221,9 @@ impl Adopter {
 /// must agree.
 fn conceal_target_secrets(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
     let mut by_target: BTreeMap<&str, SecretIndex> = BTreeMap::new();
-    for target in desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()) {
+    for target in
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target())
+    {
         let secrets = by_target.entry(target.label.as_str()).or_insert_with(|| SecretIndex::new(key));
         target.properties.for_each_leaf(&mut |_, leaf| {
             if let ExprLeaf::Secret(secret) = leaf {

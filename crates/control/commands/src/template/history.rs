@@ -8,7 +8,9 @@ use crate::records::formations::notes::NO_ECHO;
 use crate::records::formations::{FormationDoc, FormationRecord, open_template};
 use crate::undo::revision::Lineage;
 use formwork_access::authorise;
-use formwork_core_model::{ActorId, ErrorCode, Json, OperationId, Path, ProjectId, Sealed, StackId, Timestamp, mask};
+use formwork_core_model::{
+    ActorId, ErrorCode, Json, OperationId, Path, ProjectId, Sealed, StackId, Timestamp, mask,
+};
 use formwork_deploy::shared::secrets::later_secrets::{LaterSecrets, Moment, secrets_since};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;

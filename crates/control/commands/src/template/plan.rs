@@ -258,7 +258,8 @@ impl Formations {
         if !is_saved {
             return Ok(PlannedForma { settings, ..preview.shown.into() });
         }
-        let concealed = preview.prepared.stack_secrets.concealed_plan(&unnamed, |step| step.row.existing().is_some());
+        let concealed =
+            preview.prepared.stack_secrets.concealed_plan(&unnamed, |step| step.row.existing().is_some());
         let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
         inputs.notes = inputs.notes.saved(caller);
         let kept = SavePlan {

@@ -117,7 +117,8 @@ impl Formations {
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
             self.services.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
         };
-        let whole = concealed.is_some().then(|| (SlotId::from(PLAN_SLOT), Secret::new(serde_json::json!(plan))));
+        let whole =
+            concealed.is_some().then(|| (SlotId::from(PLAN_SLOT), Secret::new(serde_json::json!(plan))));
         let slots = secrets.iter().chain(whole.as_ref().map(|(slot, plan)| (slot, plan)));
         let saved = SavedPlan {
             hash,

@@ -36,7 +36,8 @@ impl History {
         let outputs = secret_output_names(&*self.services.reader, &record.stacks).await?;
         for setting in planned.settings.iter_mut().filter(|setting| setting.kind == "output") {
             for value in [&mut setting.before, &mut setting.after].into_iter().flatten() {
-                if outputs.contains(&setting.name) || !secrets.index.find(value, &Path::root(), &[]).is_empty()
+                if outputs.contains(&setting.name)
+                    || !secrets.index.find(value, &Path::root(), &[]).is_empty()
                 {
                     *value = mask();
                 }

@@ -13,8 +13,8 @@ use crate::observe::remains::{self, Remains};
 use crate::shared::secrets::managed;
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
-    Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, Planned, ProjectId, Ref, RefPath, Row,
-    RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask, target_stack,
+    Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, Planned, ProjectId, Ref,
+    RefPath, Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask, target_stack,
 };
 use formwork_engine::Share;
 use formwork_identity::Principal;
@@ -117,7 +117,8 @@ impl StackSecrets {
         }
         for step in &mut Arc::make_mut(plan).steps {
             let Some(after) = step.after.as_ref().map(Planned::masked) else { continue };
-            let ignored = IgnoredChanges::from_metadata(&step.metadata).filter(|_| step.action == Action::Update);
+            let ignored =
+                IgnoredChanges::from_metadata(&step.metadata).filter(|_| step.action == Action::Update);
             let declared = ignored.map(|ignored| ignored.removed_from(&after.clone().into()));
             let put_back = step.recorded.iter().flat_map(|recorded| &recorded.sent);
             let mut pasted = self.index.find(&after, &Path::root(), &[]);
@@ -254,7 +255,8 @@ impl Observer {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             if has_ignored_text(row) {
-                let secrets = self.load_secrets(principal, project, &row.stack, SecretSources::State, None).await?;
+                let secrets =
+                    self.load_secrets(principal, project, &row.stack, SecretSources::State, None).await?;
                 for value in values {
                     secrets.index.mask(value);
                 }

@@ -156,7 +156,8 @@ impl Starter {
         let files = input_files::writes(&self.services, &mut prepared, &minted).await?;
         prepared.stack_secrets.mark_pasted(&mut prepared.plan);
         // The other new values stay, since a restore compares with them.
-        let concealed_plan = prepared.stack_secrets.concealed_plan(&prepared.plan, |step| !step.pasted().is_empty());
+        let concealed_plan =
+            prepared.stack_secrets.concealed_plan(&prepared.plan, |step| !step.pasted().is_empty());
         // A review that is applied from its source runs a fresh plan, which may leave out other files.
         if let Some(review) = &mut facts.review {
             review.record.doc.waiting.clone_from(&prepared.notes.waiting);

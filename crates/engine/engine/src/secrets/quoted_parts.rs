@@ -84,8 +84,11 @@ impl PartRedactor {
         let core = shared.trim_matches(|letter: char| !letter.is_alphanumeric());
         let lower = core.to_ascii_lowercase();
         // An ARN has only the names of an account and an object, which a secret such as a URL may repeat.
-        let word = text[..part.end].rsplit(|letter: char| letter.is_whitespace() || QUOTES.contains(&letter)).next();
-        let is_in_arn = word.is_some_and(|word| word.len() > shared.len() && word.trim_start_matches('(').starts_with("arn:aws"));
+        let word =
+            text[..part.end].rsplit(|letter: char| letter.is_whitespace() || QUOTES.contains(&letter)).next();
+        let is_in_arn = word.is_some_and(|word| {
+            word.len() > shared.len() && word.trim_start_matches('(').starts_with("arn:aws")
+        });
         if shared.len() < MIN_SECRET_BYTES || self.public.contains(&lower) || is_in_arn {
             return false;
         }

@@ -2,7 +2,9 @@
 //! stores reject, and limits the size.
 
 use crate::secrets::quoted_parts::PartRedactor;
-use formwork_core_model::{Desired, InstanceKey, Json, Plan, Planned, Row, RowId, SecretSlots, StepId, StoredLeaf, digest_of};
+use formwork_core_model::{
+    Desired, InstanceKey, Json, Plan, Planned, Row, RowId, SecretSlots, StepId, StoredLeaf, digest_of,
+};
 use formwork_engine_core::{SecretFill, SecretPiece, shown_by};
 use formwork_planner::SecretIndex;
 use formwork_secret::Redactor;

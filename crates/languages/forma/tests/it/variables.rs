@@ -29,9 +29,14 @@ fn vpc(members: &str) -> String {
     format!("new cloud.Vpc {{ label = \"main\"; cidr = \"10.0.0.0/16\"; owner = \"ops\"\n{members} }}")
 }
 
+const ENVIRONMENT: [(&str, &str); 4] =
+    [("KEY", "live-token-4711"), ("HOST", "db.example.com"), ("USER", "postgres"), ("WEAK", "postgres")];
+
 fn evaluator(given: &[(&str, &str)], secrecy: &Secrecy) -> Evaluator {
     let builder = Evaluator::builder().files(FileReader::new()).module_reader(PackageReader);
-    secrecy.attach(library::add_to(builder.properties(given.iter().copied()))).build()
+    secrecy
+        .attach(library::add_to(builder.environment(ENVIRONMENT).properties(given.iter().copied())))
+        .build()
 }
 
 /// The forma, or else nothing; and all traces, warnings and errors.
@@ -66,6 +71,31 @@ fn evaluated(module: &ModuleSource, given: &[(&str, &str)]) -> (Option<Forma>, S
 fn shown(module: &ModuleSource, given: &[(&str, &str)]) -> Value {
     let (forma, said) = evaluated(module, given);
     wire::masked(&forma.unwrap_or_else(|| panic!("{said}")))
+}
+
+#[test]
+fn an_environment_variable_that_is_secret_in_one_property_is_secret_in_all() {
+    for password in [r#"formae.value(read("env:KEY")).opaque"#, r#"read("env:KEY")"#] {
+        let members = format!(
+            r#"password = {password}; zone = read("env:KEY").base64; note = "key=\(read("env:KEY"))"
+            routes {{ ["key"] = read("env:KEY"); ["host"] = read("env:HOST") }}"#
+        );
+        let shown = shown(&module("class P {}", &vpc(&members)), &[]).to_string();
+        assert!(!shown.contains("live-token") && !shown.contains("bGl2ZS10b2tlbi00NzEx"), "{shown}");
+        assert!(shown.contains("db.example.com"), "{shown}");
+    }
+}
+
+#[test]
+fn an_environment_variable_that_is_only_a_part_of_a_secret_or_equals_one_by_chance_stays_readable() {
+    for (password, name, value) in [
+        (r#""db://\(read("env:HOST"))""#, "HOST", "db.example.com"),
+        (r#"read("env:WEAK")"#, "USER", "postgres"),
+    ] {
+        let members = format!(r#"password = formae.value({password}).opaque; note = read("env:{name}")"#);
+        let shown = shown(&module("class P {}", &vpc(&members)), &[]).to_string();
+        assert!(shown.contains(value), "{shown}");
+    }
 }
 
 const CLASSES: &str = "class Sub { name: String(length > 1); host: String = name + \".net\"; size: Int = 1; isOpen: Boolean? }\n\

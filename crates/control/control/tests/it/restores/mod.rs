@@ -1,6 +1,7 @@
 //! A failed apply is undone, or says what is left (INV-41).
 
 mod inputs;
+mod pasted;
 mod reports;
 mod revisions;
 mod rollbacks;

@@ -12,7 +12,7 @@ use formwork_plugin::Operation;
 use serde_json::json;
 
 impl Bench {
-    fn set(&self, name: &str, property: &str, value: &str) {
+    pub(super) fn set(&self, name: &str, property: &str, value: &str) {
         self.world.provider.cloud().objects.get_mut(&NativeId::from(name)).unwrap()[property] = value.into();
     }
 
@@ -27,7 +27,7 @@ impl Bench {
     }
 
     /// Like [`fail`](Self::fail), with `--force`.
-    async fn fail_forced(&self, forma: Json) -> String {
+    pub(super) async fn fail_forced(&self, forma: Json) -> String {
         self.refuse(Operation::Create, "bad");
         let mut request: ApplyForma = self.request(with_bad(forma));
         request.options.force = true;

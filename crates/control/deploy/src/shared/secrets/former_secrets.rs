@@ -53,7 +53,11 @@ pub async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<FormerSecr
 }
 
 /// Like [`load`], for secrets of which some are known already.
-pub async fn add_stored(all: &mut FormerSecrets, reader: &dyn Reader, project: &ProjectId) -> Result<(), ControlError> {
+pub async fn add_stored(
+    all: &mut FormerSecrets,
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<(), ControlError> {
     for record in reader.objects(&query(project)).await?.items {
         let doc = FormerSecretsDoc::from_document(&record.id, &record.doc)?;
         all.add(&doc.type_name, &doc.native_id, doc.paths);

@@ -303,7 +303,8 @@ pub async fn redact_failures(
     events: &mut [Event],
 ) -> Result<(), ControlError> {
     let has_failed_step = events.iter().any(|event| event.failure.is_some());
-    let has_failed = |record: &&OperationRecord| record.status.is_final() && (has_failed_step || record.failure.is_some());
+    let has_failed =
+        |record: &&OperationRecord| record.status.is_final() && (has_failed_step || record.failure.is_some());
     let failed = || records.iter().filter(has_failed);
     let Some(oldest) = failed().min_by_key(|record| record.started_at).cloned() else { return Ok(()) };
     let moment = Moment::from_record(&oldest);
@@ -315,7 +316,8 @@ pub async fn redact_failures(
         index.add_digests(entries.into_iter().flat_map(|entry| entry.digests));
     }
     let mut texts = Vec::new();
-    let mut failures: Vec<&mut Failure> = records.iter_mut().filter_map(|record| record.failure.as_mut()).collect();
+    let mut failures: Vec<&mut Failure> =
+        records.iter_mut().filter_map(|record| record.failure.as_mut()).collect();
     for event in events {
         texts.extend(event.note.as_mut());
         failures.extend(event.failure.as_mut());
