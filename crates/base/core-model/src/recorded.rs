@@ -17,6 +17,12 @@ pub struct RecordedValues {
     pub sent: Vec<(Path, Option<Stored>)>,
     /// The parts of [`Object::echo`].
     pub echo: Vec<(Path, Option<Stored>)>,
+    /// The values against which drift is measured from now on. Null is no value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub baseline: Vec<(Path, Stored)>,
+    /// The paths whose live values become the baseline.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<Path>,
     /// The paths of the sent values into which somebody has pasted a secret. They are sent as secrets, and never recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pasted: Vec<Path>,

@@ -97,6 +97,10 @@ pub const NEWEST: &str = "$newest";
 pub const GROUP_SECRET_MARKS: &str = "$secretMarks";
 /// Is `true` for a group whose plan follows from its declaration and its objects alone.
 pub const SELF_CONTAINED: &str = "$selfContained";
+/// The paths in a group's objects whose changes are never drift, by address: outputs, and those that its code ignores.
+pub const UNWATCHED: &str = "$unwatched";
+/// The names of the attributes that a group's code sets, by address. Without it, all count as set.
+pub const DECLARED_ATTRIBUTES: &str = "$declaredAttributes";
 /// Lists, in words, the parts of an object that no declaration can bring back.
 pub const UNDECLARABLE: &str = "$undeclarable";
 /// Marks the differences that nobody has made, because Formwork never wrote there: a grant on all tables lacks a newer
@@ -118,9 +122,11 @@ pub const UNCHANGED: &str = "$unchanged";
 
 // Members of stored rows and plans.
 
-/// In a stored response: the applied value of each drifted content attribute, by its JSON pointer. The attribute itself
-/// has the live value, since references are resolved from it.
-pub const APPLIED_CONTENT: &str = "$appliedContent";
+/// In a stored response or observation: the baseline of each value that differs from it, by its JSON pointer. The attribute
+/// itself has the live value, since references are resolved from it.
+pub const BASELINE: &str = "$appliedContent";
+/// In a group's stored response: the values that its unfinished runs were to set, by their JSON pointers.
+pub const ATTEMPTED: &str = "$attempted";
 /// In a patch: the step changes only some objects of its group.
 pub const PARTIAL: &str = "$partial";
 /// In metadata: the option `dependsOn`.

@@ -81,7 +81,7 @@ pub struct Object {
     /// The [fingerprints](Self::secret_fingerprint) of its secrets, by JSON pointer, from before a sent value became secret or ceased to be.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub kept_marks: BTreeMap<String, Digest>,
-    /// The properties that a reconciled forma omits, and that had no value after its apply. A value in one is drift.
+    /// The properties that a reconciled forma omits, and that had no value after its apply. A plan removes a value from one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unset: Vec<Arc<str>>,
     /// The properties that the last write sent, and that reads then confirmed to be missing.

@@ -21,6 +21,7 @@ mod remote_states;
 mod state_config;
 mod syntax;
 mod tokens;
+mod traversal;
 mod types;
 mod variable_file;
 
@@ -38,6 +39,7 @@ pub use remote_states::{ModuleCode, REMOTE_STATE, StateRead, state_reads};
 pub use state_config::{LOCAL_BACKEND, StateConfig, StateLocation, locating_settings};
 pub use syntax::parse_file;
 pub use tokens::{TOO_MANY_TOKENS, has_too_many_tokens};
+pub use traversal::path_text;
 pub use types::{Member, Type};
 pub use variable_file::{SplitFile, is_shallow, split_variable_file};
 

@@ -16,7 +16,7 @@ use formwork_core_model::group::is_module_call;
 use formwork_core_model::provider_work::SYNC_ACTOR;
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
 use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
-use formwork_deploy::observe::drift::DriftFound;
+use formwork_deploy::observe::drift::{DriftFound, with_drift_marks};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Reachability, Share};
@@ -473,8 +473,8 @@ impl Syncer {
                 continue;
             }
             let drifted = drift.is_some();
-            report.count(stack, row, drift);
             if let Observation::Present { row: id, native_id, properties, at } = seen {
+                let properties = with_drift_marks(row, properties, drift.as_ref());
                 writes.push(ObservationWrite {
                     row: id,
                     generation: row.generation,
@@ -484,6 +484,7 @@ impl Syncer {
                     at,
                 });
             }
+            report.count(stack, row, drift);
         }
         self.store.observe(writes).await?;
         Ok(report)

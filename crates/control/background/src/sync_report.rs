@@ -131,8 +131,7 @@ impl Synchronized {
             Some(DriftFound::Gone) => Seen::Gone,
             Some(_) => Seen::Changed,
         };
-        let objects = drift.as_ref().map(ResourceDrift::object_addresses).unwrap_or_default();
-        self.seen.insert(row.id.clone(), Reading { generation: row.generation, seen, objects });
+        self.seen.insert(row.id.clone(), Reading { generation: row.generation, seen });
         let Some(drift) = drift else {
             self.as_left += 1;
             return;

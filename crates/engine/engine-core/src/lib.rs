@@ -99,7 +99,7 @@ pub use stack_outcomes::StackOutcome;
 pub use step_properties::{select, shown_by};
 pub use surviving_objects::may_overlap;
 pub use turns::namespace_of;
-pub use values::omitted::{adds_properties, is_reconciled};
+pub use values::omitted::adds_properties;
 pub use waiting::{Waiting, WaitsFor};
 pub use wind_down::PendingUndo;
 

@@ -48,10 +48,12 @@ pub use change::{
     is_same, is_seen_as, newly_secret, observed_as_declared, unabsorbed, until_ready, with_declared_secrecy,
     with_fixed_secrecy, with_values,
 };
-pub use change::{ContentChange, WrittenValues, changed_attributes, keep_applied_content};
+pub use change::{ContentChange, WrittenValues, changed_attributes, reverted_objects};
+pub use change::{DriftRules, OwnObjects, UndeclaredChange, differences, undeclared_changes};
 pub use change::{PatchMark, PatchedProperty, without_defaults};
 pub use change::{added_values, dropped_message, missing_properties, with_removals};
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
+pub use change::{baseline_in, baseline_marks, keep_baseline, note_attempt, with_baseline, without_baseline};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
 pub use findings::PluginFindings;

@@ -8,9 +8,10 @@ use crate::mentions::Mentions;
 use crate::names::{comment, escaped, string};
 use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{Loop, Reads, Section, Translator};
-use formwork_hcl::hcl::edit::expr::{Expression, TraversalOperator};
+use formwork_hcl::hcl::edit::Span as _;
+use formwork_hcl::hcl::edit::expr::Expression;
 use formwork_hcl::hcl::edit::structure::Structure;
-use formwork_hcl::hcl::edit::{Ident, Span as _};
+use formwork_hcl::path_text;
 use serde_json::Value as Json;
 
 /// The loop of a block.
@@ -21,26 +22,6 @@ pub(crate) struct Repetition {
     pub(crate) own: Loop,
     /// A comment on it.
     pub(crate) note: Option<String>,
-}
-
-/// A path of `ignore_changes`, or an address.
-pub(crate) fn path_text(expression: &Expression) -> Option<String> {
-    let Some(traversal) = expression.as_traversal() else {
-        return expression
-            .as_variable()
-            .map(Ident::as_str)
-            .or_else(|| expression.as_str())
-            .map(str::to_owned);
-    };
-    let step = |step: &TraversalOperator| match step {
-        TraversalOperator::GetAttr(name) => Some(format!(".{}", name.as_str())),
-        TraversalOperator::Index(key) => Some(format!("[{}]", formwork_hcl::literal(key)?)),
-        TraversalOperator::LegacyIndex(index) => Some(format!("[{}]", index.value())),
-        _ => None,
-    };
-    let steps =
-        traversal.operators.iter().map(|operator| step(operator.value())).collect::<Option<String>>()?;
-    Some(format!("{}{steps}", traversal.expr.as_variable()?.as_str()))
 }
 
 impl Translator<'_> {

@@ -288,7 +288,7 @@ impl Runner {
         let planned = self.plan(&resolved, &call, true).await?;
         // A root's plan has read the objects, and may create one that is gone.
         if module.manifest.is_root {
-            resolved.stored.state.clone_from(&planned.state);
+            resolved.stored.take_read(&planned);
         }
         self.discard_plan(&planned);
         let approved =
@@ -602,7 +602,8 @@ impl Runner {
         let message = match (&record.outcome, record.operation) {
             (Some(Ok(())), Operation::Delete) => return ProgressResult::deleted(id.clone()),
             (Some(Ok(())), operation) => {
-                let properties = self.marked(&record.stored, record.stored.response(&self.0.providers));
+                let mut properties = self.marked(&record.stored, record.stored.response(&self.0.providers));
+                self.add_declared(&record.stored, &mut properties);
                 return ProgressResult::success(operation, id.clone(), properties);
             }
             (Some(Err(message)), _) => message.as_str(),

@@ -63,6 +63,7 @@ mod unsaved;
 mod validation;
 mod versions;
 mod watchdog;
+mod watched;
 mod workspace;
 
 pub use adoption::{instance_of_call, instance_of_root};

@@ -53,19 +53,12 @@ impl OnDestroy {
     /// The settings of a module, and of those that it calls.
     pub(super) fn from_module(module: &Module) -> Self {
         let mut found = Self::default();
-        let called = module.manifest.calls.iter().map(|call| (call.key.as_str(), &call.directory));
-        for (key, directory) in called.chain([("", &module.manifest.directory)]) {
-            let directory = module.files.join(directory);
+        for (prefix, directory) in module.directories() {
             // Parsing is slow, and few modules have these settings.
             let mut own = module.sources.iter().filter(|source| source.directory == directory);
             if !own.any(|source| may_have_settings(&source.text)) {
                 continue;
             }
-            let prefix = if key.is_empty() {
-                String::new()
-            } else {
-                format!("module.{}.", key.replace('.', ".module."))
-            };
             // Either program may run the destroy.
             let mut settings: BTreeMap<String, BTreeSet<Option<bool>>> = BTreeMap::new();
             for dialect in [Dialect::OpenTofu, Dialect::Terraform] {

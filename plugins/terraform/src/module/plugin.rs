@@ -386,6 +386,12 @@ impl ResourcePlugin for Runner {
                     stored.properties(&self.0.providers, true)
                 };
                 let mut properties = self.marked(&stored, properties);
+                if redact_sensitive {
+                    let before = private.as_ref().and_then(|private| CallState::parse(private).ok());
+                    let before = before.map(|before| before.attributes()).unwrap_or_default();
+                    self.add_unwatched(&stored, &before, &mut properties);
+                    self.add_declared(&stored, &mut properties);
+                }
                 for address in unwritten {
                     properties[UNWRITTEN]["resources"][address] = true.into();
                 }

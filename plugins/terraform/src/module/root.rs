@@ -80,6 +80,14 @@ impl Source {
 }
 
 impl Module {
+    /// The directory of each module that it calls, and its own, each with the start of its resources' addresses.
+    pub(super) fn directories(&self) -> impl Iterator<Item = (String, PathBuf)> {
+        let called = self.manifest.calls.iter().map(|call| {
+            (format!("module.{}.", call.key.replace('.', ".module.")), self.files.join(&call.directory))
+        });
+        called.chain([(String::new(), self.files.join(&self.manifest.directory))])
+    }
+
     /// The module that a call names: the one that was sent, or else one in the directory of installed modules.
     pub(super) fn open(modules: &Path, sent: Option<&Arc<SentCode>>, call: &Call) -> Result<Self, Failure> {
         let checksum = call.checksum()?.to_owned();

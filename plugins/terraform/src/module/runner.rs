@@ -23,6 +23,7 @@ use super::root::{Module, PENDING, Root, RootInputs, working_directory};
 use super::sent::SentCode;
 use super::stored::{CallState, Output};
 use super::targeting::SkippedOutputs;
+use super::watched::{Arguments, Outputs};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::directory::Directory;
@@ -98,6 +99,7 @@ pub(super) struct Shared {
 pub(super) struct ModuleTraits {
     is_self_contained: bool,
     on_destroy: OnDestroy,
+    pub(super) arguments: Arguments,
 }
 
 /// A plan of the program.
@@ -116,6 +118,8 @@ pub(super) struct ModulePlan {
     pub(super) output_changes: Vec<Change>,
     /// Set if it is limited to some objects.
     pub(super) skipped_outputs: Option<SkippedOutputs>,
+    /// The outputs of the types that the call did not know.
+    pub(super) type_outputs: Outputs,
     /// The types of the root's outputs.
     output_types: BTreeMap<String, Json>,
     pub(super) warnings: Vec<String>,
@@ -333,10 +337,15 @@ impl Runner {
         if let Some(known) = self.0.traits.lock().get(checksum) {
             return Some(Arc::clone(known));
         }
-        let module = Module::open(&self.0.modules, sent, call).ok()?;
+        let module =
+            Module::open(&self.0.modules, sent, call).ok().or_else(|| self.kept_root(stored, call))?;
         let is_self_contained = !module.manifest.is_root && outside::is_self_contained(&module);
         tracing::debug!(target: "formwork::inference", checksum, is_self_contained, "searched a module for outside reads");
-        let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::from_module(&module) });
+        let found = Arc::new(ModuleTraits {
+            is_self_contained,
+            on_destroy: OnDestroy::from_module(&module),
+            arguments: Arguments::from_module(&module),
+        });
         self.0.traits.lock().insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)
     }
@@ -689,6 +698,7 @@ impl Runner {
             .await?;
         }
         check_plan(&plan, &root)?;
+        let type_outputs = Box::pin(self.unknown_outputs(resolved, &root, &workspace)).await;
         super::as_is::unmasking::check_addresses(&plan, &root, stored, &self.0.providers)?;
         if let Some(all) = plan.get_mut("resource_changes").and_then(Json::as_array_mut) {
             all.retain(|planned| planned["address"] != PENDING);
@@ -735,6 +745,7 @@ impl Runner {
             ),
             finished_reads: read_arguments::of_plan(&plan, &exchanges, data_block),
             exchanges,
+            type_outputs,
             output_types,
             reads: root.recorder.as_deref().map(Recorder::reads),
             is_deferred,

@@ -109,6 +109,9 @@ pub(super) struct CallState {
     /// The serial of the state that a root was imported from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) imported_serial: Option<u64>,
+    /// The outputs of the types whose providers are not installed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) type_outputs: super::watched::Outputs,
     /// Makes the marks of secret outputs and the digests of a summary unguessable.
     pub(super) salt: String,
 }
@@ -151,6 +154,7 @@ impl CallState {
             summary: None,
             partial_run: None,
             imported_serial: None,
+            type_outputs: BTreeMap::new(),
             salt: hex(&random_bytes::<32>()),
         }
     }
@@ -224,6 +228,15 @@ impl CallState {
             .into_iter()
             .map(|object| (object.address, object.instance["attributes"].clone()))
             .collect()
+    }
+
+    /// The types of the objects, each with its schema if its provider is installed.
+    pub(super) fn blocks(&self, providers: &Providers) -> BTreeMap<String, Option<Arc<Block>>> {
+        let providers = providers.in_versions(&self.providers);
+        let typed = |object: StateObject<'_>| {
+            Some((object.resource["type"].as_str()?.to_owned(), object.block(&providers)))
+        };
+        objects(&self.document()).into_iter().filter_map(typed).collect()
     }
 
     /// The value that distinguishes each object from another one at its address: its id, or else all its attributes.

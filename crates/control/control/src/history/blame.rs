@@ -258,9 +258,8 @@ impl History {
     ) -> Result<Option<ResourceDrift>, ControlError> {
         let caller =
             &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
-        let unread = |reason: &str| {
-            describe_drift(&self.services, row, DriftFound::Unreadable(reason.to_owned()), &[])
-        };
+        let unread =
+            |reason: &str| describe_drift(&self.services, row, DriftFound::Unreadable(reason.to_owned()));
         if self.services.reader.lease(&row.stack).await?.is_some() {
             return Ok(unread("an operation is changing its stack"));
         }

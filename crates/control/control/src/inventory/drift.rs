@@ -343,8 +343,7 @@ impl DriftReports {
     ) -> Result<(), ControlError> {
         for row in rows {
             let Some((mark, patched)) = patches_of(row) else { continue };
-            let Some(empty) = describe_drift(&self.services, row, DriftFound::Changed(Vec::new()), &[])
-            else {
+            let Some(empty) = describe_drift(&self.services, row, DriftFound::Changed(Vec::new())) else {
                 continue;
             };
             let found = drift.entry(row.id.clone()).or_insert(empty);

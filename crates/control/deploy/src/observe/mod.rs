@@ -3,13 +3,13 @@
 mod admission;
 pub(crate) mod credentials;
 pub mod drift;
+mod drift_check;
 pub mod lookups;
 pub mod pasted;
 pub(crate) mod place_reads;
 pub mod relocation;
 pub mod remains;
 pub(crate) mod reveal;
-mod reverted;
 
 use crate::authorise::AuthorisedCaller;
 use crate::authorise::host::HostChecker;

@@ -311,7 +311,8 @@ impl Observer {
             return true;
         }
         // A secret in an ordinary property drifts as any value does.
-        let Some(DriftFound::Changed(changes)) = changed_since_applied(&self.services, row, live, &[]) else {
+        let Some(DriftFound::Changed(changes)) = changed_since_applied(&self.services, row, live, Vec::new())
+        else {
             return false;
         };
         changes.iter().any(|change| {

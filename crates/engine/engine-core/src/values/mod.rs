@@ -14,7 +14,7 @@ use formwork_core_model::group::keep_unselected;
 use formwork_core_model::{
     Certainty, Failure, InputLeaf, InputPart, Inputs, InstanceKey, Json, Outcome, PluginHints, Step, Stored,
 };
-use formwork_planner::is_null_output;
+use formwork_planner::{DriftRules, is_null_output, keep_baseline};
 use std::convert::Infallible;
 
 /// A read-only view that computes the values of steps from the current rows.
@@ -85,7 +85,7 @@ impl Values<'_> {
         mapped
     }
 
-    /// Completes an outcome's object before it is journaled: the marks of its secrets, and its unset properties.
+    /// Completes an outcome's object before it is journaled: its baseline, the marks of its secrets, and its unset properties.
     pub(crate) fn complete(&self, step: &Step, outcome: &mut Outcome) {
         if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = outcome
             && let Some(recorded) = &step.recorded
@@ -94,13 +94,22 @@ impl Values<'_> {
             recorded.apply_to(object);
             self.note_unset(step, object, false);
         }
+        let has_written = matches!(outcome, Outcome::Present { .. });
         if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = outcome
-            && let Some(earlier) = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref())
+            && let Some(pinned) = self.progress.pinned(&object.type_name)
         {
-            if earlier.certainty == Certainty::Certain {
+            let earlier = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+            if let Some(earlier) = earlier.filter(|earlier| earlier.certainty == Certainty::Certain) {
                 keep_unselected(step, &earlier.echo, &mut object.echo);
             }
-            formwork_planner::keep_applied_content(self.hints, step, earlier, object);
+            let rules = DriftRules {
+                schema: &pinned.schema,
+                capabilities: &pinned.capabilities,
+                hints: self.hints,
+                plans: pinned.abilities.plans,
+                is_group: self.progress.plan.is_group(&object.type_name),
+            };
+            keep_baseline(&rules, step, earlier, object, has_written);
         }
         self.follow_marking(step, outcome);
         self.follow_omissions(step, outcome);

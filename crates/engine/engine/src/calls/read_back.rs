@@ -8,8 +8,8 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::respelled::{SpellingRead, WrittenSecrets};
 use crate::secrets::to_digests::Secrecy;
 use formwork_core_model::{IntentKind, Json, NativeId, Object, Path, Row, Secret, Stored, TypeName};
-use formwork_engine_core::{adds_properties, is_reconciled};
-use formwork_planner::{missing_properties, unset_properties, with_values};
+use formwork_engine_core::adds_properties;
+use formwork_planner::{missing_properties, with_values};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,8 +28,8 @@ pub(crate) struct ReadBack {
     expected: Option<Stored>,
     /// The written secrets. If the response repeats one, it is followed by a read even though it has properties.
     secrets: WrittenSecrets,
-    /// The names of the properties that were sent, if the row notes which others are unset after the call.
-    watched: Option<Stored>,
+    /// The names of the properties that were sent.
+    sent_names: Stored,
     settle_millis: u64,
     timeout_millis: u64,
 }
@@ -56,15 +56,13 @@ impl ReadBack {
         // The other types report a value that they cannot set as an error of the write.
         let may_drop = pinned.follows_hints() && !calls.registry.has_complete_reads(&intent.type_name);
         let writes = matches!(intent.kind, IntentKind::Create | IntentKind::Update);
-        let is_watched = plan.step(intent.step).is_some_and(|step| is_reconciled(plan, step))
-            || row.current.as_ref().is_some_and(|object| !object.unset.is_empty());
         (writes && capabilities.read).then(|| Self {
             type_name: intent.type_name.clone(),
             native_id: intent.native_id.clone(),
             prior: (intent.kind == IntentKind::Update).then(|| intent.sent.clone()),
             expected: may_drop.then(|| intent.sent.clone()),
             secrets: WrittenSecrets::from_row(row),
-            watched: is_watched.then(|| outline(&intent.sent)),
+            sent_names: outline(&intent.sent),
             settle_millis: capabilities.settle_millis,
             timeout_millis: capabilities.timeout_millis,
         })
@@ -104,15 +102,22 @@ impl ReadBack {
         plugin: &dyn ResourcePlugin,
         response: &Stored,
     ) -> Option<Vec<Arc<str>>> {
-        let sent = self.watched.as_ref()?;
+        let sent = &self.sent_names;
         let pinned = calls.plan.types.get(&self.type_name)?;
         // The platform, whose types have actions, and the built-in plugins answer a write with a read.
         if pinned.capabilities.iam.is_some() || calls.registry.hints().has_complete_reads(plugin.namespace())
         {
             return None;
         }
-        let unset = unset_properties(pinned, sent, response);
-        (!unset.is_empty() && !adds_properties(&pinned.schema, sent, response)).then_some(unset)
+        // Only the types of plugins have nested hints.
+        let omitted = pinned.schema.properties.iter().filter(|(name, property)| {
+            let is_private = property.hint.write_only || property.hint.opaque;
+            let has_secret = property.within.as_ref().is_none_or(|within| within.has(&|hint| hint.opaque));
+            !is_private && !has_secret && sent.at(&Path::of([&***name])).is_none()
+        });
+        let unset: Vec<_> = omitted.map(|(name, _)| Arc::clone(name)).collect();
+        (pinned.follows_hints() && !unset.is_empty() && !adds_properties(&pinned.schema, sent, response))
+            .then_some(unset)
     }
 
     /// Completes a response that lacks declared values with those that a read shows. If a second read lacks some too, the

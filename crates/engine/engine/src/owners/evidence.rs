@@ -3,7 +3,7 @@
 //! A provider that plans, such as a Terraform provider, computes changes itself, and its ids need not be unique.
 
 use super::parts::{Share, Views, share};
-use formwork_core_model::reserved::{APPLIED_CONTENT, REPLACED, TARGET_ADDRESS};
+use formwork_core_model::reserved::{ATTEMPTED, BASELINE, REPLACED, TARGET_ADDRESS};
 use formwork_core_model::{
     Json, Object, PinnedType, Sameness, as_text, canonical_bytes, same, sha256_hex, usual_spelling,
 };
@@ -93,7 +93,7 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
             .is_some_and(|property| !(property.hint.required || property.hint.required_on_create))
     };
     let counts = |key: &str| {
-        ![EXISTED, REPLACED, TARGET_ADDRESS, APPLIED_CONTENT].contains(&key)
+        ![EXISTED, REPLACED, TARGET_ADDRESS, BASELINE, ATTEMPTED].contains(&key)
             && (!has_id || key == "id" || is_place_key(key) || !is_optional(key))
     };
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));

@@ -156,6 +156,7 @@ impl SideEffects {
             for value in writer.earlier.iter().chain(&id_and_properties(row)).chain(secrets) {
                 values.add(value);
             }
+            values.add_type(row.type_name.as_str(), neighbour.type_name.as_str());
             if row.type_name == neighbour.type_name
                 && let Some(content) = self.calls.registry.hints().content_attribute(row.type_name.as_str())
             {

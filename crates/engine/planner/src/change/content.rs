@@ -5,7 +5,7 @@
 use super::declared::{is_empty, without_ignored};
 use super::{IgnoredChanges, with_values};
 use crate::opinion::overlap;
-use formwork_core_model::reserved::APPLIED_CONTENT;
+use formwork_core_model::reserved::BASELINE;
 use formwork_core_model::{
     Action, Certainty, ContentAttribute, Json, Metadata, Object, Patch, Path, Planned, PluginHints, Step,
     Stored, same,
@@ -134,10 +134,7 @@ impl<'a> ContentChange<'a> {
 }
 
 /// Notes the drifted contents that a step has left alone in its response, which would otherwise become their baseline.
-pub fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, result: &mut Object) {
-    if !matches!(step.action, Action::Update | Action::Record) {
-        return;
-    }
+pub(super) fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, result: &mut Object) {
     for change in ContentChange::find(hints, earlier, &result.echo) {
         if !change.was_written_by(step, result) {
             result.echo = with_values(&result.echo, &[(mark_of(&change.path), change.applied.into())]);
@@ -146,5 +143,5 @@ pub fn keep_applied_content(hints: &PluginHints, step: &Step, earlier: &Object, 
 }
 
 fn mark_of(attribute: &Path) -> Path {
-    Path::of([APPLIED_CONTENT, attribute.pointer().as_str()])
+    Path::of([BASELINE, attribute.pointer().as_str()])
 }

@@ -144,7 +144,7 @@ fn declarable(value: &Json, sent: &[&Json], echo: &[&Json]) -> Json {
 
 /// Flattens arrays by one level. A block may be declared as an object and returned as a list of one, or vice
 /// versa.
-fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
+pub(super) fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
     values
         .iter()
         .flat_map(|value| value.as_array().map_or(std::slice::from_ref(*value), Vec::as_slice))
@@ -152,12 +152,12 @@ fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
 }
 
 /// The member `name` of each of the values, and of each element of those that are arrays.
-fn members_named<'j>(values: &[&'j Json], name: &str) -> Vec<&'j Json> {
+pub(super) fn members_named<'j>(values: &[&'j Json], name: &str) -> Vec<&'j Json> {
     elements(values).into_iter().filter_map(|value| value.get(name)).collect()
 }
 
 /// Whether a value is the comparable form of a secret: an object with its digest.
-fn is_digest(value: &Json) -> bool {
+pub(super) fn is_digest(value: &Json) -> bool {
     value.get("\u{0}digest").is_some()
 }
 

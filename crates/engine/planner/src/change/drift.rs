@@ -6,7 +6,7 @@ use super::ignored::co_owned::own_parts;
 use super::omitted::appearances;
 use super::rule::{CompareRules, has_drifted, hint, is_private};
 use super::view::View;
-use formwork_core_model::reserved::{REPLACED, TARGET_ADDRESS};
+use formwork_core_model::reserved::{BASELINE, REPLACED, TARGET_ADDRESS};
 use formwork_core_model::{Object, PatchOp, Path, Planned, Schema, Stored, TypeCapabilities};
 use rustc_hash::FxHashSet;
 
@@ -44,7 +44,7 @@ pub fn drift(
         let hint = hint(schema, name);
         let hints = schema.property(name).and_then(Hints::of);
         let rules = CompareRules { method: &hint.update_method, hints };
-        ![TARGET_ADDRESS, REPLACED].contains(name)
+        ![TARGET_ADDRESS, REPLACED, BASELINE].contains(name)
             && !is_private(hint)
             && has_drifted(rules, object, observed, *place, name)
     };

@@ -68,10 +68,7 @@ fn has_new_element(echo: &Stored, observed: &Stored, name: &str, within: Option<
 
 /// A list or an object with only the selected elements; `None` if there are none. Any other value is its own only element.
 /// The items of a member that is a list are selected singly.
-pub(super) fn selected_elements(
-    value: &Stored,
-    selects: impl Fn(Option<&str>, &Stored) -> bool,
-) -> Option<Stored> {
+fn selected_elements(value: &Stored, selects: impl Fn(Option<&str>, &Stored) -> bool) -> Option<Stored> {
     let selected = |key: Option<&str>, part: &Stored| {
         if View::of(part).item_count().is_none() {
             return selects(key, part).then(|| part.clone());

@@ -1,34 +1,28 @@
-//! Drift that only a provider's plan reveals.
+//! The drift outside a declaration that a provider's plan would undo.
 //!
 //! A provider that plans resets many attributes that the declaration leaves out, and leaves others to itself or to other
-//! resources. Its schema does not say which, so a change to such an attribute is drift exactly if the provider plans to
-//! undo it.
+//! resources. Its schema does not say which.
 
-use super::changed_secrets::changed_inner_secrets;
 use super::declared::{is_empty, observed_as_declared, without_ignored};
 use super::drift::drift;
 use super::rule::is_private;
-use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue, overlap};
-use formwork_core_model::group::{RESOURCES, inner_path};
+use super::undeclared::UndeclaredChange;
+use formwork_core_model::group::inner_path;
 use formwork_core_model::{
-    Amend, Amendment, Certainty, DriftedProperty, InstanceKey, Json, Object, PatchOp, Path, Planned,
-    PlannedLeaf, Row, Schema, Segment, Stored, StoredLeaf, TypeCapabilities, same,
+    Amend, Amendment, DriftedProperty, Json, Object, PatchOp, Path, Planned, Schema, Segment, Stored,
+    TypeCapabilities, mask, same,
 };
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The changes to an object that [`drift`] does not report, because they are outside its declaration.
 #[derive(Debug)]
 pub struct UndeclaredChanges<'a> {
     object: &'a Object,
-    is_group: bool,
-    /// The properties that have such changes; for a group, the addresses of the objects that do.
+    /// The properties that have such changes.
     names: Vec<Arc<str>>,
     /// The provider's response to the last write, and the live state, both without the ignored paths.
     before: Json,
     live: Json,
-    /// The changed attributes of a group's objects that are secret, and so in neither state.
-    secrets: Vec<Path>,
 }
 
 impl<'a> UndeclaredChanges<'a> {
@@ -51,67 +45,7 @@ impl<'a> UndeclaredChanges<'a> {
             })
             .map(|(name, _)| Arc::clone(name))
             .collect();
-        (!names.is_empty()).then_some(Self {
-            object,
-            is_group: false,
-            names,
-            before,
-            live,
-            secrets: Vec::new(),
-        })
-    }
-
-    /// The objects of a group that have changed. After a run that did not finish, such changes may be its own.
-    pub fn of_group(object: &'a Object, observed: &Stored) -> Option<Self> {
-        let [before, live] = states(object, observed)?;
-        if object.certainty != Certainty::Certain {
-            return None;
-        }
-        let objects = before[RESOURCES].as_object()?;
-        let secrets = changed_inner_secrets(&object.echo, observed);
-        let is_changed = |address: &&String| {
-            let path = Path::of([RESOURCES, address.as_str()]);
-            live[RESOURCES].get(address.as_str()).is_none()
-                || differs(&before, &live, &path)
-                || secrets.iter().any(|secret| path.contains(secret))
-        };
-        let names: Vec<Arc<str>> =
-            objects.keys().filter(is_changed).map(|address| address.as_str().into()).collect();
-        (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live, secrets })
-    }
-
-    /// The question whether applying a row's last declaration again would change its object.
-    pub fn question(&self, row: &Row, observed: &Stored, key: &InstanceKey) -> Question {
-        let Ok(planned) = self.object.sent.try_map::<_, Infallible>(&mut |_, leaf| {
-            Ok(match leaf {
-                StoredLeaf::Resolved { sent, .. } => Some(Planned::Plain(sent.clone())),
-                secret => secret.digest().map(|digest| Planned::Leaf(PlannedLeaf::Kept(digest))),
-            })
-        });
-        let planned = planned.unwrap_or_else(Planned::empty_object);
-        Question {
-            dummy_value: None,
-            dummy_value_secret_source: None,
-            key: QuestionKey(key.token(&[row.id.as_str().as_bytes()])),
-            stack: row.stack.clone(),
-            label: row.label.clone(),
-            type_name: self.object.type_name.clone(),
-            target: Arc::new(QuestionTarget { name: self.object.target.name.clone(), declared: None }),
-            properties: QuestionValue { planned, secrets: Vec::new(), row: Some(row.id.clone()) },
-            object: Some((self.object.native_id.clone(), observed.clone())),
-            pending_dependencies: false,
-            dependencies: row.references.clone(),
-            requested: None,
-            is_confined: false,
-        }
-    }
-
-    /// The properties that the answer to the [question](Self::question) reverts.
-    pub fn reverted_in(&self, opinion: &Opinion) -> Vec<Arc<str>> {
-        let is_reverted = |name: &&Arc<str>| {
-            opinion.changes.iter().any(|change| !change.unknown && self.is_changed_at(name, &change.path))
-        };
-        self.names.iter().filter(is_reverted).cloned().collect()
+        (!names.is_empty()).then_some(Self { object, names, before, live })
     }
 
     /// The properties that a patch reverts, each with the edits that would keep it. A change that the declaration itself
@@ -126,14 +60,8 @@ impl<'a> UndeclaredChanges<'a> {
                 && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
         };
         let property = |name: &Arc<str>| {
-            let mut changes =
+            let changes =
                 patch.iter().filter(|change| self.is_changed_at(name, &change.path)).filter(is_unasked);
-            if self.is_group {
-                // No edit of a group's inputs is known to keep a change inside it.
-                let kept =
-                    DriftedProperty { name: Arc::clone(name), conflict: false, amendments: Vec::new() };
-                return changes.next().map(|_| kept);
-            }
             let mut amendments: Vec<_> = changes.map(|change| self.amendment(&shown, &change.path)).collect();
             amendments.dedup();
             (!amendments.is_empty()).then(|| DriftedProperty {
@@ -147,13 +75,6 @@ impl<'a> UndeclaredChanges<'a> {
 
     /// Whether a path lies in the property `name`, and the value there was changed.
     fn is_changed_at(&self, name: &str, path: &Path) -> bool {
-        if self.is_group {
-            let is_gone = self.live[RESOURCES].get(name).is_none();
-            return inner_path(path).is_some_and(|(address, _)| address == name)
-                && (is_gone
-                    || differs(&self.before, &self.live, path)
-                    || self.secrets.iter().any(|secret| overlap(secret, path)));
-        }
         matches!(path.segments().first(), Some(Segment::Key(first)) if **first == *name)
             && differs(&self.before, &self.live, path)
     }
@@ -171,6 +92,27 @@ impl<'a> UndeclaredChanges<'a> {
         };
         Amendment { path: at, op }
     }
+}
+
+/// The objects of a group whose `changes` a patch reverts. No edit of a group's inputs is known to keep them.
+pub fn reverted_objects(changes: &[UndeclaredChange], patch: &[PatchOp]) -> Vec<DriftedProperty> {
+    let is_reverted = |change: &&UndeclaredChange| {
+        let is_gone = inner_path(&change.path).is_some_and(|(_, within)| within.is_empty());
+        let mut known = patch.iter().filter(|planned| planned.after.as_ref().is_none_or(Planned::is_known));
+        known.any(|planned| {
+            let within = planned.path.segments().strip_prefix(change.path.segments());
+            within.is_some_and(|within| {
+                is_gone
+                    || change.is == mask()
+                    || differs(&change.was, &change.is, &within.iter().cloned().collect())
+            })
+        })
+    };
+    let addresses = changes.iter().filter(is_reverted).filter_map(|change| inner_path(&change.path));
+    let distinct: std::collections::BTreeSet<&str> = addresses.map(|(address, _)| address).collect();
+    let object =
+        |address: &str| DriftedProperty { name: address.into(), conflict: false, amendments: Vec::new() };
+    distinct.into_iter().map(object).collect()
 }
 
 /// The paths of all attributes that have changed since an object's last write, whether or not they are drift.
@@ -230,8 +172,7 @@ fn without(value: &Json, is_dropped: fn(&Json) -> bool) -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::opinion::ProviderChange;
-    use formwork_core_model::{DeletionPolicy, Kind, OMITTED_SECRETS, PropertySchema, TargetRev, digest_of};
+    use formwork_core_model::{Certainty, DeletionPolicy, Kind, PlannedLeaf, PropertySchema, TargetRev};
     use serde_json::json;
 
     /// The edits for a patch that sets `path` to `after`, where `None` stands for a computed value.
@@ -274,38 +215,6 @@ mod tests {
         assert_eq!(days(none(), none(), json!({ "days": 1 }), zero()), none(), "it was not changed");
         assert_eq!(days(none(), json!({ "days": 0 }), none(), zero()), none(), "the source asks for it");
         assert_eq!(days(json!({ "lifecycle": ["days"] }), none(), none(), zero()), none(), "it was ignored");
-    }
-
-    #[test]
-    fn a_secret_attribute_inside_a_group_can_drift() {
-        let key = InstanceKey::from_bytes([7; 32]);
-        let path = Path::of([RESOURCES, "parameter.this", "value"]);
-        let response = |value: &str| {
-            let digests = json!({ RESOURCES: { "parameter.this": { "value": value } } });
-            let mut response =
-                Stored::Plain(json!({ RESOURCES: { "parameter.this": {} }, OMITTED_SECRETS: digests }));
-            let digest_path = Path::of([OMITTED_SECRETS]).join(&path);
-            response.replace_plain(&digest_path, |value| StoredLeaf::Digest(digest_of(&key, &value)));
-            response
-        };
-        let object = Object {
-            native_id: "id".into(),
-            type_name: "T".into(),
-            target: TargetRev::default(),
-            deletion_policy: DeletionPolicy::Delete,
-            sent: Stored::empty_object(),
-            echo: response("applied"),
-            observed: None,
-            drifted_since: None,
-            kept_marks: std::collections::BTreeMap::new(),
-            unset: Vec::new(),
-            dropped: Vec::new(),
-            certainty: Certainty::Certain,
-        };
-        let change = ProviderChange { path: path.clone(), secret: true, ..ProviderChange::default() };
-        let opinion = Opinion { changes: vec![change], ..Opinion::default() };
-        let found = UndeclaredChanges::of_group(&object, &response("by hand")).expect("it has changed");
-        assert_eq!(found.reverted_in(&opinion), [Arc::from("parameter.this")]);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! lost must be one that those resources declare, or declared before.
 
 use super::declared::is_empty;
+use super::shared::sets_property;
 use formwork_core_model::{Json, Stored, as_text};
 use std::collections::BTreeSet;
 
@@ -17,6 +18,8 @@ pub struct WrittenValues {
     settings: BTreeSet<String>,
     /// The attributes that are known to change with these writes.
     attributes: BTreeSet<String>,
+    /// The type of each writer, with that of the object.
+    types: BTreeSet<(String, String)>,
 }
 
 impl WrittenValues {
@@ -41,8 +44,13 @@ impl WrittenValues {
         self.attributes.insert(name.to_owned());
     }
 
+    /// Adds the type of a writer, whose name may say that it sets a whole property of an object of the type `written`.
+    pub fn add_type(&mut self, writer: &str, written: &str) {
+        self.types.insert((writer.to_owned(), written.to_owned()));
+    }
+
     /// The new values of the properties that these writes have changed between two reads. A property that differed from
-    /// the stored `response` already is left out, and so stays drift.
+    /// the baseline of the stored `response` already stays drift, and only loses the elements that the writes have removed.
     pub fn effects(
         &self,
         response: &Stored,
@@ -52,16 +60,38 @@ impl WrittenValues {
         let members = [before, after].into_iter().flat_map(|state| state.members().unwrap_or_default());
         let names: BTreeSet<_> =
             members.map(|(name, _)| name).filter(|name| !name.starts_with('$')).collect();
+        let response = &*super::baseline_in(response);
         let mut effects = serde_json::Map::new();
         for name in names {
             let plain = |state| super::additive::property_of(state, &name).unwrap_or_default().into_plain();
             let [Some(stored), Some(old), Some(new)] = [response, before, after].map(plain) else { continue };
             let [applied, was, is] = [&stored, &old, &new].map(|value| scalars(&name, value));
-            if applied == was && was != is && (self.attributes.contains(&*name) || self.explains(&was, &is)) {
+            let is_set_whole = self.types.iter().any(|(writer, written)| {
+                [&old, &new].iter().all(|value| sets_property(writer, written, &name, value))
+            });
+            let is_explained = self.attributes.contains(&*name) || self.explains(&was, &is);
+            if was != is && (is_set_whole || applied == was && is_explained) {
                 effects.insert(name.to_string(), new);
+            } else if let Some(rest) = self.without_removed(&name, [&stored, &old, &new]) {
+                effects.insert(name.to_string(), rest);
             }
         }
         effects
+    }
+
+    /// A stored list without the elements that it has lost between two reads, and that have a written string; `None` if
+    /// there are none.
+    fn without_removed(&self, name: &str, lists: [&Json; 3]) -> Option<Json> {
+        let [stored, old, new] = lists.map(|list| list.as_array().map_or(&[][..], Vec::as_slice));
+        let is_removed = |element: &Json| {
+            old.contains(element)
+                && !new.contains(element)
+                && scalars(name, element).iter().any(|part| self.has(part))
+        };
+        stored
+            .iter()
+            .any(is_removed)
+            .then(|| stored.iter().filter(|element| !is_removed(element)).cloned().collect())
     }
 
     fn explains(&self, was: &BTreeSet<Scalar>, is: &BTreeSet<Scalar>) -> bool {

@@ -16,13 +16,13 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 14] = [
+const MIGRATIONS: [&[&str]; 15] = [
     FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10,
-    FORMAT_11, FORMAT_12, FORMAT_13, FORMAT_14,
+    FORMAT_11, FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15,
 ];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 14;
+pub(crate) const KNOWN_FORMAT: u32 = 15;
 
 /// The format of the first release.
 const OLDEST_FORMAT: u32 = 3;
@@ -139,6 +139,10 @@ const FORMAT_13: &[&str] = &[];
 /// The tables stay as they are. An older program would delete a stack that is declared without resources, with its outputs
 /// and policies.
 const FORMAT_14: &[&str] = &[];
+
+/// The tables stay as they are, and the response to a row's last write is its baseline. An older program's next write would
+/// forget the drift of the properties that it leaves alone.
+const FORMAT_15: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

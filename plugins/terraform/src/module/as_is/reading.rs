@@ -27,6 +27,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufReader, Cursor};
 use std::sync::Arc;
 
+impl CallState {
+    /// Takes the objects as a root's plan has read them.
+    pub(in crate::module) fn take_read(&mut self, planned: &ModulePlan) {
+        self.state.clone_from(&planned.state);
+        self.type_outputs.extend(planned.type_outputs.clone());
+    }
+}
+
 impl Runner {
     /// Plans a root, and so reads its objects, unless the same planning has done so from the same state.
     pub(in crate::module) async fn plan_root(
@@ -62,7 +70,7 @@ impl Runner {
             return self.read_applied(resolved, applied).await;
         };
         match self.plan_root(resolved, &call).await {
-            Ok(planned) => resolved.stored.state.clone_from(&planned.state),
+            Ok(planned) => resolved.stored.take_read(&planned),
             // The step plans with its final values next, and stops at any change that was not approved.
             Err(Failure::Rejected(_)) if is_guess => {}
             Err(failure) => return Err(failure),
@@ -75,7 +83,7 @@ impl Runner {
         resolved.is_reading = true;
         let failure = match self.plan_root(resolved, call).await {
             Ok(planned) => {
-                resolved.stored.state.clone_from(&planned.state);
+                resolved.stored.take_read(&planned);
                 return Ok(());
             }
             // An edit may have changed or removed a file that the applied code reads. Its package still has that.
@@ -84,6 +92,7 @@ impl Runner {
         };
         resolved.checkout = None;
         let planned = self.make_plan(resolved, call, "-refresh=true").await.map_err(|_| failure)?;
+        resolved.stored.type_outputs.extend(planned.type_outputs.clone());
         let mut files = resolved.stored.attributes();
         files.retain(|address, attributes| local_files::path_of(type_in(address), attributes).is_some());
         let fresh = serde_json::from_str(&planned.state).unwrap_or_default();

@@ -3,7 +3,7 @@
 use crate::records::stacks::settings::planned_stack;
 use crate::state::ListedRow;
 use formwork_core_model::group::RESOURCES;
-use formwork_core_model::reserved::APPLIED_CONTENT;
+use formwork_core_model::reserved::BASELINE;
 use formwork_core_model::{
     Cause, EditRole, ErrorCode, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored,
 };
@@ -79,7 +79,7 @@ pub(super) fn without_target((_, row): &ListedRow, group: &Object) -> Row {
     )
 }
 
-/// The [`APPLIED_CONTENT`] of a group's objects after an edit, under their new addresses.
+/// The [`BASELINE`] of a group's objects after an edit, under their new addresses.
 fn applied_contents(
     group: &Object,
     answer: &EditAnswer,
@@ -96,7 +96,7 @@ fn applied_contents(
             None => (Some(&group.echo), prefix(&address)),
         };
         let Some(response) = response else { continue };
-        for (pointer, applied) in members_of(response, APPLIED_CONTENT) {
+        for (pointer, applied) in members_of(response, BASELINE) {
             if let Some(attribute) = pointer.strip_prefix(old.as_str()) {
                 contents.insert(Arc::from(format!("{}{attribute}", prefix(&address))), applied);
             }
@@ -140,7 +140,7 @@ pub(super) fn edited_group(
     members.insert(RESOURCES.into(), Stored::object(objects_at(&Path::of([RESOURCES]))));
     let contents = applied_contents(group, answer, origin);
     if !contents.is_empty() {
-        members.insert(APPLIED_CONTENT.into(), Stored::object(contents));
+        members.insert(BASELINE.into(), Stored::object(contents));
     }
     let omitted = objects_at(&Path::of([OMITTED_SECRETS, RESOURCES]));
     if omitted.is_empty() {

@@ -11,7 +11,7 @@ use crate::observe::drift::computed::content_drift;
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
 use crate::observe::drift::undeclared::reverted_drift;
 use crate::observe::drift::{
-    DriftChange, DriftFound, ResourceDrift, describe_drift, row_drift, unabsorbed_drift,
+    DriftChange, DriftFound, ResourceDrift, describe_drift, drift_with, unabsorbed_drift, undeclared_drift,
     without_changes_ignored_by, without_shared_values,
 };
 use crate::observe::remains;
@@ -23,12 +23,13 @@ use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Observation, Patch, PatchOp, Path,
     Planned, Row, RowId, RowRef, RowStatus, Step, Stored, StoredLeaf, Unabsorbed, digest_of, same,
 };
-use formwork_planner::{changed_secrets, unabsorbed};
+use formwork_planner::{UndeclaredChange, appeared, changed_secrets, unabsorbed};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use lost::awaiting_repair;
 use patches::add_undone_patches;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Drift that a plan would overwrite.
 #[derive(Clone, Debug)]
@@ -129,10 +130,10 @@ fn row_overwrite(
     let seen = &*without_changes_ignored_by(services, first, row, seen);
     let undeclared: Vec<_> =
         reverted_drift(services, first, row, seen).into_iter().map(|property| property.name).collect();
-    let mut drift = match row_drift(services, row, seen, &undeclared) {
+    let mut drift = match drift_with(services, row, seen, removed_values(services, row, seen, &undeclared)) {
         Some(drift) => drift,
         None if contents.is_empty() => return None,
-        None => describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])?,
+        None => describe_drift(services, row, DriftFound::Changed(Vec::new()))?,
     };
     let mut is_undeclared = false;
     match &mut drift.found {
@@ -179,6 +180,30 @@ fn row_overwrite(
         mixed_parts: Vec::new(),
         may_be_stale: false,
     })
+}
+
+/// The undeclared changes that a plan may undo: those of the `reverted` properties, and the values that have appeared in unset
+/// ones. For a group, all.
+fn removed_values(
+    services: &Services,
+    row: &Row,
+    seen: &Observation,
+    reverted: &[Arc<str>],
+) -> Vec<UndeclaredChange> {
+    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+        return Vec::new();
+    };
+    let Some(rules) =
+        services.catalog.get(&object.type_name).filter(|_| !services.catalog.is_group(&object.type_name))
+    else {
+        return undeclared_drift(services, row, properties, &[]);
+    };
+    let change = |name: &Arc<str>| {
+        let path = Path::of([&**name]);
+        let [was, is] = [&object.echo, properties].map(|state| state.at(&path).unwrap_or_default().masked());
+        UndeclaredChange { path, was, is }
+    };
+    reverted.iter().chain(appeared(rules.schema(), object, properties)).map(change).collect()
 }
 
 /// Whether a path is that of an undeclared content attribute, which has its own rule for a loss.

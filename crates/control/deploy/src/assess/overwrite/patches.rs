@@ -200,7 +200,7 @@ pub(super) async fn add_undone_patches(
     let all: Vec<MissingPatch<'_>> = all.into_values().collect();
     for MissingPatch { row, step, mark, edits, undone } in all {
         if found.iter().all(|overwrite| overwrite.drift.row != row.id)
-            && let Some(drift) = describe_drift(services, row, DriftFound::Changed(Vec::new()), &[])
+            && let Some(drift) = describe_drift(services, row, DriftFound::Changed(Vec::new()))
                 .or_else(|| interrupted_create(row))
         {
             found.push(Overwrite {

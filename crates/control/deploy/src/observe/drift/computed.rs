@@ -1,10 +1,11 @@
 //! Describes the changes of computed attributes. Those that stand for content are drift, and the others are information.
 
+use super::undeclared::with_rules;
 use super::{DriftChange, DriftFound, ResourceDrift, describe_drift, without_ignored_changes};
 use crate::shared::secrets::attributes::shown_attributes;
 use formwork_core_model::group::inner_path;
 use formwork_core_model::{Catalog as _, Certainty, Object, Observation, Path, Row, Stored, mask};
-use formwork_planner::{ContentChange, IgnoredChanges, changed_attributes};
+use formwork_planner::{ContentChange, IgnoredChanges, changed_attributes, differences};
 use formwork_services::services::Services;
 
 /// The selected changes of a row's contents. There are none after an unfinished write, which may have made them.
@@ -34,7 +35,7 @@ pub(crate) fn content_drift(
         .collect()
 }
 
-/// The changed attributes of a provider's object that are neither ignored nor part of its `drift`.
+/// The changed attributes of a provider's object that are neither ignored, nor settable, nor part of its `drift`.
 pub fn computed_changes(
     services: &Services,
     row: &Row,
@@ -52,7 +53,10 @@ pub fn computed_changes(
     let seen = without_ignored_changes(services, ignored.as_ref(), row, seen);
     let Observation::Present { properties, .. } = &*seen else { return None };
     let mut paths = changed_attributes(object, properties);
-    paths.retain(|path| reported.iter().all(|change| !change.path.contains(path)));
+    // A settable value is drift, or the work of another resource.
+    let settable = with_rules(services, row, properties, |rules, live| differences(rules, object, live));
+    let known = reported.iter().map(|change| &change.path).chain(settable.iter().map(|change| &change.path));
+    paths.retain(|path| known.clone().all(|other| !other.contains(path)));
     if services.catalog.is_group(&object.type_name) {
         paths.retain(|path| inner_path(path).is_some_and(|(_, within)| !within.is_empty()));
     }
@@ -63,8 +67,7 @@ pub fn computed_changes(
     let live = shown_attributes(&Object { echo: properties.clone(), ..object.clone() }, &services.catalog);
     let change =
         |path: Path| DriftChange { was: path.get(&before).cloned(), is: path.get(&live).cloned(), path };
-    let found =
-        describe_drift(services, row, DriftFound::Changed(paths.into_iter().map(change).collect()), &[])?;
+    let found = describe_drift(services, row, DriftFound::Changed(paths.into_iter().map(change).collect()))?;
     // Syncs record the times of drift only.
     Some(ResourceDrift { changed_after: None, first_seen: None, ..found })
 }

@@ -7,7 +7,6 @@ use formwork_services::records::damaged::to_replace;
 use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The drift of one object. It holds until a sync finds none, or an operation changes the row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,9 +15,6 @@ struct DriftFinding {
     native_id: NativeId,
     is_gone: bool,
     since: Timestamp,
-    /// For a group, the addresses of the objects that differ. Only its plugin can say which differences count.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    objects: Vec<Arc<str>>,
 }
 
 impl DriftFinding {
@@ -43,8 +39,6 @@ pub struct Reading {
     /// The generation of the row when it was read.
     pub generation: Generation,
     pub seen: Seen,
-    /// For a group, the addresses of the objects that differ.
-    pub objects: Vec<Arc<str>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -119,12 +113,6 @@ impl KnownDrift {
             .map(|finding| finding.since)
     }
 
-    /// The addresses of a group's objects that differed at the last sync.
-    pub fn drifted_objects(&self, row: &Row) -> &[Arc<str>] {
-        let finding = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
-        finding.map_or(&[], |finding| &finding.objects)
-    }
-
     /// Whether there is neither a finding nor damage.
     pub fn is_empty(&self) -> bool {
         self.findings.is_empty() && self.behind.is_none() && !self.is_damaged
@@ -151,7 +139,7 @@ impl KnownDrift {
             let Some(object) = &row.current else { continue };
             let known = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
             let reading = seen.get(&row.id).filter(|reading| reading.generation == row.generation);
-            let mut finding = match (reading.map(|reading| reading.seen), known) {
+            let finding = match (reading.map(|reading| reading.seen), known) {
                 (Some(Seen::AsApplied), _) | (None, None) => continue,
                 // The object was not read, or has the same kind of drift as before: keep the finding and its time.
                 (seen, Some(known)) if seen.is_none_or(|result| (result == Seen::Gone) == known.is_gone) => {
@@ -161,18 +149,9 @@ impl KnownDrift {
                     new.extend(seen.map(|seen| (row, seen)));
                     let native_id = object.native_id.clone();
                     let is_gone = seen == Some(Seen::Gone);
-                    DriftFinding {
-                        generation: row.generation,
-                        native_id,
-                        is_gone,
-                        since: now,
-                        objects: Vec::new(),
-                    }
+                    DriftFinding { generation: row.generation, native_id, is_gone, since: now }
                 }
             };
-            if let Some(reading) = reading {
-                finding.objects.clone_from(&reading.objects);
-            }
             findings.insert(row.id.clone(), finding);
         }
         if findings == self.findings && behind == self.behind && !self.is_damaged {

@@ -8,24 +8,25 @@ pub mod patches;
 pub mod read_marks;
 pub(crate) mod undeclared;
 
-use super::drift::read_marks::{is_unwritten, mixed_parts};
-use crate::shared::secrets::attributes::shown_inner_attributes;
+use super::drift::read_marks::mixed_parts;
 use computed::content_drift;
-use formwork_core_model::group::{RESOURCES, inner_path, is_group, type_in};
+use formwork_core_model::group::{inner_path, is_group, type_in};
 use formwork_core_model::{
-    Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
-    PatchOp, Path, Planned, PlannedLeaf, PluginHints, Row, RowId, Segment, SourceRange, Step, Stored,
-    Timestamp, TypeName, Unabsorbed, mask,
+    Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Object, Observation,
+    Patch, PatchOp, Path, Planned, PlannedLeaf, Row, RowId, Segment, SourceRange, Step, Stored, Timestamp,
+    TypeName, TypeRules, Unabsorbed, mask,
 };
 use formwork_planner::{
-    IgnoredChanges, changed_inner_secrets, changed_secrets, drift, observed_as_declared, unabsorbed,
+    IgnoredChanges, UndeclaredChange, changed_secrets, drift, observed_as_declared, unabsorbed,
     without_shared,
 };
 use formwork_secret::MIN_SECRET_BYTES;
 use formwork_services::services::Services;
 use std::borrow::Cow;
 use std::sync::Arc;
-use undeclared::reverted_drift;
+use undeclared::{recorded_changes, reverted_drift, shown_changes};
+
+pub use undeclared::{undeclared_drift, with_drift_marks};
 
 /// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]
@@ -234,52 +235,39 @@ pub fn unabsorbed_drift(
     }
 }
 
-/// The drift of a row's object, if any. `reverted` has the properties whose changes outside the declaration count
-/// too.
-pub(crate) fn row_drift(
+/// The drift of a row's object, if any, with these changes outside its declaration.
+pub(crate) fn drift_with(
     services: &Services,
     row: &Row,
     observation: &Observation,
-    reverted: &[Arc<str>],
+    undeclared: Vec<UndeclaredChange>,
 ) -> Option<ResourceDrift> {
     let found = match observation {
         Observation::Present { properties, .. } => {
-            changed_since_applied(services, row, properties, reverted)?
+            changed_since_applied(services, row, properties, undeclared)?
         }
         Observation::Gone { .. } => DriftFound::Gone,
         Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
     };
-    describe_drift(services, row, found, reverted)
+    describe_drift(services, row, found)
 }
 
 /// The drift of a row's object that the last sync has recorded. No provider is called.
 pub fn recorded_drift(services: &Services, row: &Row) -> Option<ResourceDrift> {
     let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
     let (seen, _) = object.observed.as_ref()?;
-    describe_drift(services, row, changed_since_applied(services, row, seen, &[])?, &[])
+    describe_drift(services, row, changed_since_applied(services, row, seen, recorded_changes(seen))?)
 }
 
-/// Like [`recorded_drift`], and also for a deleted object or a group.
+/// Like [`recorded_drift`], and also for a deleted object.
 pub fn synced_drift(
     services: &Services,
     row: &Row,
     known: &known_drift::KnownDrift,
 ) -> Option<ResourceDrift> {
-    if let Some(since) = known.gone_since(row) {
-        let drift = describe_drift(services, row, DriftFound::Gone, &[])?;
-        return Some(ResourceDrift { first_seen: Some(since), ..drift });
-    }
-    let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-    if services.catalog.is_group(&object.type_name) {
-        let objects = known.drifted_objects(row);
-        let found = object
-            .observed
-            .as_ref()
-            .and_then(|(seen, _)| changed_since_applied(services, row, seen, objects));
-        let drift = describe_drift(services, row, found.unwrap_or(DriftFound::Changed(Vec::new())), &[])?;
-        return Some(ResourceDrift { changed_after: None, ..drift });
-    }
-    recorded_drift(services, row)
+    let Some(since) = known.gone_since(row) else { return recorded_drift(services, row) };
+    let drift = describe_drift(services, row, DriftFound::Gone)?;
+    Some(ResourceDrift { first_seen: Some(since), ..drift })
 }
 
 /// Like [`synced_drift`], and with the patches that the stack's source lacks.
@@ -290,24 +278,19 @@ pub fn stored_drift(
 ) -> Option<ResourceDrift> {
     let synced = synced_drift(services, row, known);
     let Some((mark, patched)) = patches::patches_of(row) else { return synced };
-    let mut drift = synced.or_else(|| describe_drift(services, row, DriftFound::Changed(Vec::new()), &[]))?;
+    let mut drift = synced.or_else(|| describe_drift(services, row, DriftFound::Changed(Vec::new())))?;
     patches::add_values(&mark, patched, &mut drift);
     Some(drift)
 }
 
 /// Builds the drift report for a row's object, with the times between which the drift occurred.
-pub fn describe_drift(
-    services: &Services,
-    row: &Row,
-    found: DriftFound,
-    reverted: &[Arc<str>],
-) -> Option<ResourceDrift> {
+pub fn describe_drift(services: &Services, row: &Row, found: DriftFound) -> Option<ResourceDrift> {
     let object = row.current.as_ref()?;
     // The last recorded observation, if it still had no drift.
     let as_applied = object
         .observed
         .as_ref()
-        .filter(|(seen, _)| changed_since_applied(services, row, seen, reverted).is_none());
+        .filter(|(seen, _)| changed_since_applied(services, row, seen, recorded_changes(seen)).is_none());
     Some(ResourceDrift {
         row: row.id.clone(),
         logical_id: row.label.to_string(),
@@ -326,42 +309,42 @@ pub(crate) fn changed_since_applied(
     services: &Services,
     row: &Row,
     live: &Stored,
-    reverted: &[Arc<str>],
+    undeclared: Vec<UndeclaredChange>,
 ) -> Option<DriftFound> {
     let object = row.current.as_ref()?;
     let Some(rules) = services.catalog.get(&object.type_name) else {
         return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
     };
-    let mut contents = content_drift(services, row, live, |change| {
+    let mut changes = Vec::new();
+    if !is_group(&object.type_name, rules.abilities()) {
+        changes = declared_drift(&*rules, row, object, live);
+    }
+    let contents = content_drift(services, row, live, |change| {
         !change.is_ignored(row.declared_metadata(), &object.sent.masked())
     });
-    if is_group(&object.type_name, rules.abilities()) {
-        let mut changes = inner_drift(&object.echo, live, reverted, services.catalog.hints());
-        contents.retain(|content| changes.iter().all(|change| !change.path.contains(&content.path)));
-        changes.extend(contents);
-        return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
+    for change in shown_changes(services, object, live, undeclared).into_iter().chain(contents) {
+        if changes.iter().all(|other| !other.path.contains(&change.path)) {
+            changes.push(change);
+        }
     }
-    contents.retain(|change| reverted.iter().all(|name| Path::of([name]) != change.path));
+    (!changes.is_empty()).then_some(DriftFound::Changed(changes))
+}
+
+/// The changes of the properties that were sent, including their secrets.
+fn declared_drift(rules: &dyn TypeRules, row: &Row, object: &Object, live: &Stored) -> Vec<DriftChange> {
     let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
     let live = quiet.as_ref().unwrap_or(live);
     let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
     let seen = as_declared.as_ref().unwrap_or(live);
-    let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
+    let mut declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
+    declared.retain(|change| object.sent.at(&change.path).is_some());
     let shown = |change: PatchOp| DriftChange {
         path: change.path,
         was: change.before.map(|before| before.masked()),
         is: change.after.map(|after| after.masked()),
     };
-    let undeclared = reverted.iter().filter_map(|name| {
-        let path = Path::of([name]);
-        let [was, is] = [&object.echo, live].map(|response| response.at(&path).map(|value| value.masked()));
-        (was != is).then_some(DriftChange { path, was, is })
-    });
-    let secrets = changed_secrets(rules.schema(), object, live);
-    let changes: Vec<_> =
-        declared.into_iter().chain(secrets).map(shown).chain(undeclared).chain(contents).collect();
-    (!changes.is_empty()).then_some(DriftFound::Changed(changes))
+    declared.into_iter().chain(changed_secrets(rules.schema(), object, live)).map(shown).collect()
 }
 
 /// Whether a step certainly leaves a secret as it was changed outside.
@@ -406,40 +389,4 @@ fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
             amendments: vec![amendment],
         }),
     }
-}
-
-/// The differences of some of a group's objects: each attribute that changed, or the whole object if it is gone.
-fn inner_drift(
-    echo: &Stored,
-    live: &Stored,
-    addresses: &[Arc<str>],
-    hints: &PluginHints,
-) -> Vec<DriftChange> {
-    let mut changes = Vec::new();
-    let secrets = changed_inner_secrets(echo, live);
-    for address in addresses {
-        let path = Path::of([RESOURCES, &**address]);
-        if is_unwritten(live, &path) {
-            continue;
-        }
-        match [echo, live].map(|response| shown_inner_attributes(response, address, hints)) {
-            [Some(Json::Object(was)), Some(Json::Object(is))] => {
-                let names = was.keys().chain(is.keys().filter(|name| !was.contains_key(*name)));
-                changes.extend(names.filter(|name| was.get(*name) != is.get(*name)).map(|name| {
-                    DriftChange {
-                        path: path.key(name.as_str()),
-                        was: was.get(name).cloned(),
-                        is: is.get(name).cloned(),
-                    }
-                }));
-                for secret in secrets.iter().filter(|secret| path.contains(secret)) {
-                    // A value that has replaced a secret is treated as secret too.
-                    changes.retain(|change| change.path != *secret);
-                    changes.push(DriftChange { path: secret.clone(), was: Some(mask()), is: Some(mask()) });
-                }
-            }
-            [was, is] => changes.push(DriftChange { path, was, is }),
-        }
-    }
-    changes
 }

@@ -1,13 +1,122 @@
-//! Finds the changes of an object outside its declaration, and those of them that a step reverts.
+//! The changes of an object outside its declaration: all that are drift, and those that a step reverts.
 
-use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path, is_group};
-use formwork_core_model::{Catalog as _, DriftedProperty, Observation, Patch, PatchOp, Path, Row, Step};
-use formwork_planner::{IgnoredChanges, UndeclaredChanges};
+use super::read_marks::is_unwritten;
+use super::{DriftChange, DriftFound, ResourceDrift};
+use crate::shared::secrets::attributes::{shown_attributes, shown_inner_attributes};
+use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path};
+use formwork_core_model::{
+    Catalog as _, DriftedProperty, Json, Object, Observation, Patch, PatchOp, Path, Row, Step, Stored, mask,
+};
+use formwork_planner::{
+    DriftRules, IgnoredChanges, OwnObjects, UndeclaredChange, UndeclaredChanges, baseline_in, baseline_marks,
+    reverted_objects, undeclared_changes, with_baseline,
+};
 use formwork_services::services::Services;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The properties outside the declaration that a step reverts, each with the edits that would keep it.
+/// The undeclared values of a row's object that differ from their baseline, unless they are ignored or the objects of
+/// `others` account for them.
+pub fn undeclared_drift(
+    services: &Services,
+    row: &Row,
+    live: &Stored,
+    others: &[Row],
+) -> Vec<UndeclaredChange> {
+    unexplained(services, row, live, &OwnObjects::new(others))
+}
+
+/// Like [`undeclared_drift`], for many rows with the same others.
+pub(crate) fn unexplained(
+    services: &Services,
+    row: &Row,
+    live: &Stored,
+    own: &OwnObjects<'_>,
+) -> Vec<UndeclaredChange> {
+    let mut changes =
+        with_rules(services, row, live, |rules, live| undeclared_changes(rules, row, live, own));
+    changes.retain(|change| !is_unwritten(live, &change.path));
+    changes
+}
+
+/// Calls `compare` with the rules of a row's type, and with its live properties without the ignored changes.
+pub(super) fn with_rules(
+    services: &Services,
+    row: &Row,
+    live: &Stored,
+    compare: impl FnOnce(&DriftRules<'_>, &Stored) -> Vec<UndeclaredChange>,
+) -> Vec<UndeclaredChange> {
+    let Some(object) = row.current.as_ref().filter(|object| object.echo != *live) else { return Vec::new() };
+    let Some(rules) = services.catalog.get(&object.type_name).filter(|rules| !rules.abilities().data_source)
+    else {
+        return Vec::new();
+    };
+    let is_group = services.catalog.is_group(&object.type_name);
+    let ignored = IgnoredChanges::from_metadata(row.declared_metadata()).filter(|_| !is_group);
+    let quiet =
+        ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &baseline_in(&object.echo)));
+    let rules = DriftRules {
+        schema: rules.schema(),
+        capabilities: rules.capabilities(),
+        hints: services.catalog.hints(),
+        plans: rules.abilities().plans,
+        is_group,
+    };
+    compare(&rules, quiet.as_ref().unwrap_or(live))
+}
+
+/// The changes as users see them. The checksum of a secret is masked, since it would let anyone test a guess.
+pub(super) fn shown_changes(
+    services: &Services,
+    object: &Object,
+    live: &Stored,
+    changes: Vec<UndeclaredChange>,
+) -> Vec<DriftChange> {
+    if changes.is_empty() {
+        return Vec::new();
+    }
+    let states = [&object.echo, live]
+        .map(|state| shown_attributes(&Object { echo: state.clone(), ..object.clone() }, &services.catalog));
+    let shown = |UndeclaredChange { path, was, is }| {
+        if let Some((address, [])) = inner_path(&path).filter(|_| is.is_null()) {
+            let was = shown_inner_attributes(&object.echo, address, services.catalog.hints());
+            return DriftChange { path, was, is: None };
+        }
+        let is_secret = states.iter().any(|state| path.get(state) == Some(&mask()));
+        let [was, is] =
+            [was, is].map(|value: Json| (!value.is_null()).then(|| if is_secret { mask() } else { value }));
+        DriftChange { path, was, is }
+    };
+    changes.into_iter().map(shown).collect()
+}
+
+/// A sync's read with the baseline of its undeclared drift, so that the state alone tells what the sync has found.
+pub fn with_drift_marks(row: &Row, live: Stored, drift: Option<&ResourceDrift>) -> Stored {
+    let (Some(object), Some(DriftFound::Changed(changes))) = (&row.current, drift.map(|drift| &drift.found))
+    else {
+        return live;
+    };
+    // The elements of a declared list have undeclared members.
+    let may_be_undeclared = |change: &&DriftChange| {
+        object.sent.at(&change.path).is_none() || change.was.as_ref().is_some_and(Json::is_array)
+    };
+    let mark =
+        |change: &DriftChange| (change.path.clone(), Stored::Plain(change.was.clone().unwrap_or_default()));
+    with_baseline(&live, &changes.iter().filter(may_be_undeclared).map(mark).collect::<Vec<_>>())
+}
+
+/// The changes that a stored read is [marked](with_drift_marks) with.
+pub(super) fn recorded_changes(seen: &Stored) -> Vec<UndeclaredChange> {
+    let change = |(path, was): (Path, Stored)| {
+        let was = was.masked();
+        let is = if was == mask() { mask() } else { seen.at(&path).unwrap_or_default().masked() };
+        UndeclaredChange { path, was, is }
+    };
+    baseline_marks(seen).into_iter().map(change).collect()
+}
+
+/// The properties outside the declaration that a provider's step reverts, each with the edits that would keep it. For a
+/// group, they are the addresses of its objects.
 pub(crate) fn reverted_drift(
     services: &Services,
     step: &Step,
@@ -15,37 +124,21 @@ pub(crate) fn reverted_drift(
     seen: &Observation,
 ) -> Vec<DriftedProperty> {
     let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
-    undeclared_drift(services, row, seen, |changes| {
-        changes.reverted_by(&under_old_addresses(step, patch), declared)
-    })
-    .unwrap_or_default()
-}
-
-/// Inspects the changes outside a row's declaration; `None` if there are none, or its provider does not plan.
-pub(crate) fn undeclared_drift<T>(
-    services: &Services,
-    row: &Row,
-    seen: &Observation,
-    inspect: impl FnOnce(&UndeclaredChanges<'_>) -> T,
-) -> Option<T> {
     let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
-        return None;
+        return Vec::new();
     };
-    let rules = services.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
-    let is_group = is_group(&object.type_name, rules.abilities());
-    // A group's unfinished run changes its objects.
-    if is_group && row.intent.is_some() {
-        return None;
+    let Some(rules) = services.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans) else {
+        return Vec::new();
+    };
+    if services.catalog.is_group(&object.type_name) {
+        let changes = undeclared_drift(services, row, properties, &[]);
+        return reverted_objects(&changes, &under_old_addresses(step, patch));
     }
     let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), properties, &object.echo));
     let properties = quiet.as_ref().unwrap_or(properties);
-    let changes = if is_group {
-        UndeclaredChanges::of_group(object, properties)?
-    } else {
-        UndeclaredChanges::new(rules.schema(), rules.capabilities(), object, properties)?
-    };
-    Some(inspect(&changes))
+    let changes = UndeclaredChanges::new(rules.schema(), rules.capabilities(), object, properties);
+    changes.map(|changes| changes.reverted_by(patch, declared)).unwrap_or_default()
 }
 
 /// A step's patch with the addresses that the objects of its group have before it, and under which they were read.

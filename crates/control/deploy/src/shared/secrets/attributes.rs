@@ -2,7 +2,7 @@
 
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::report::is_unknown;
-use formwork_core_model::reserved::{APPLIED_CONTENT, REPLACED, TARGET_ADDRESS, UNDECLARABLE};
+use formwork_core_model::reserved::{BASELINE, REPLACED, TARGET_ADDRESS, UNDECLARABLE};
 use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
 use formwork_services::types::catalog::TypeCatalog;
 
@@ -15,7 +15,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
         members.shift_remove(UNDECLARABLE);
-        members.shift_remove(APPLIED_CONTENT);
+        members.shift_remove(BASELINE);
         members.shift_remove(TARGET_ADDRESS);
         members.shift_remove(REPLACED);
         if catalog.is_group(&object.type_name) {
