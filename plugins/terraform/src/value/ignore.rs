@@ -2,7 +2,7 @@
 //! an object's whole state.
 
 use super::{Value, nested};
-use crate::schema::{Attribute, Block, NestedBlock, Nesting};
+use crate::schema::{Attribute, AttributeKind, Block, NestedBlock, Nesting, Type};
 use formwork_model::{PathPattern, Segment, Selector, Suggest};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -143,17 +143,16 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
     let (Selector::Name(written) | Selector::Key(written)) = first else {
         return Err("has an index where a name is expected".to_owned());
     };
-    let name = member_name(block, first, at_root).ok_or_else(|| {
-        let names = block.attributes.keys().chain(block.blocks.keys()).map(String::as_str);
-        let hint =
-            Suggest::default().hint(written, names).map(|hint| format!("; {hint}")).unwrap_or_default();
-        format!("names `{written}`, which is not an attribute{hint}")
-    })?;
+    let name = member_name(block, first, at_root)
+        .ok_or_else(|| unknown_name(written, block.attributes.keys().chain(block.blocks.keys())))?;
     let mut path = vec![Selector::Key(name.as_str().into())];
     if rest.is_empty() {
         return Ok(path);
     }
     let Some(inner) = nested(block, name) else {
+        if let Some(AttributeKind::Plain(kind)) = block.attributes.get(name).map(|attribute| &attribute.kind) {
+            check_within(name, kind, rest)?;
+        }
         return Ok([&path, rest].concat());
     };
     let (element, rest) = match (inner.nesting, &rest[0]) {
@@ -174,6 +173,43 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
     Ok(path)
 }
 
+/// Fails if selectors cannot match any value of a type in the attribute `name`. The error continues a sentence about the path.
+fn check_within(name: &str, kind: &Type, selectors: &[Selector]) -> Result<(), String> {
+    let Some((first, rest)) = selectors.split_first() else { return Ok(()) };
+    match (kind, first) {
+        (Type::String | Type::Number | Type::Bool, _) => {
+            Err(format!("leads into a value of `{name}` that has no parts"))
+        }
+        (Type::List(element) | Type::Set(element), Selector::Name(_)) if first.position().is_none() => {
+            check_within(name, element, selectors)
+        }
+        (Type::List(element) | Type::Set(element), _) => check_within(name, element, rest),
+        // A single object is its own first element.
+        (Type::Map(_) | Type::Object(_), _) if first.position() == Some(0) => Ok(()),
+        (Type::Map(member), _) => check_within(name, member, rest).map_err(|problem| {
+            let words = selectors.iter().map(|selector| match selector {
+                Selector::Name(word) => Some(&**word),
+                _ => None,
+            });
+            let Some(words) = words.collect::<Option<Vec<_>>>() else { return problem };
+            format!("{problem}; a key with dots goes in brackets: `{name}[\"{}\"]`", words.join("."))
+        }),
+        (Type::Object(members), Selector::Name(written) | Selector::Key(written)) => {
+            let member = members.iter().find(|(own, _)| first.names_provider_key(own, false));
+            let (_, member) = member.ok_or_else(|| unknown_name(written, members.keys()))?;
+            check_within(name, member, rest)
+        }
+        (Type::Object(_) | Type::Tuple(_) | Type::Dynamic, _) => Ok(()),
+    }
+}
+
+/// The error for a name that is none of `names`. It continues a sentence about the path.
+fn unknown_name<'n>(written: &str, names: impl Iterator<Item = &'n String>) -> String {
+    let hint = Suggest::default().hint(written, names.map(String::as_str));
+    let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+    format!("names `{written}`, which is not an attribute{hint}")
+}
+
 /// Copies the value at a path from `prior` into `config`.
 ///
 /// `block` is the schema of the objects at or directly below `config`.
@@ -191,7 +227,7 @@ fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&B
     match (config, first) {
         (Value::Dynamic(own, inner), _) => {
             restore(inner, prior, path, block);
-            *own = inner.guessed_type(&crate::schema::Type::String);
+            *own = inner.guessed_type(&Type::String);
         }
         (Value::Map(members), Segment::Key(key)) => {
             let is_member = block.is_some_and(|block| has_member(block, key));

@@ -200,6 +200,17 @@ fn ignored_paths_take_their_prior_values() {
     }
 }
 
+#[test]
+fn a_path_that_no_value_can_match_is_refused_with_its_spelling() {
+    let problem = |path| Ignored::default().add(&block(false), path).expect_err(path);
+    assert_eq!(
+        problem("tags.example.com/build"),
+        r#"leads into a value of `tags` that has no parts; a key with dots goes in brackets: `tags["example.com/build"]`"#
+    );
+    assert_eq!(problem("size.bytes"), "leads into a value of `size` that has no parts");
+    assert!(Ignored::default().add(&block(false), "any.example.com/build").is_ok());
+}
+
 /// The planner has the same table for drift.
 #[test]
 fn a_path_ignores_the_same_values_as_in_drift() {
