@@ -183,6 +183,23 @@ async fn a_formation_as_a_stack_lists_the_drift_that_it_overwrites() {
 }
 
 #[tokio::test]
+async fn a_formation_as_a_stack_lists_the_drift_that_it_deletes() {
+    let world = World::new().await;
+    let resources = json!({ "A": memory("a"), "B": memory("b"), "C": memory("c") });
+    let formation = world.deployed(&json!({ "resources": resources })).await;
+    let rows = world.get(&format!("/formations/{formation}")).await.body["resources"].take();
+    let row = rows.as_array().expect("rows").iter().find(|row| row["logical_id"] == "A");
+    let id = row.expect("a row")["physical_resource_id"].as_str().expect("an id");
+    let edited = world.send("PUT", &format!("/memories/{id}"), Some(&json!({ "name": "by hand" }))).await;
+    assert_eq!(edited.status, 200, "{}", edited.text);
+
+    let body = json!({ "formation_id": formation, "template": { "resources": { "C": memory("c") } } });
+    let answer = world.post(AS_STACK, body).await.body;
+    let drifted = json!({ "logical_id": "A", "resource_type": "memory", "physical_resource_id": id, "status": "changed" });
+    assert_eq!(answer["drift"], json!([drifted]));
+}
+
+#[tokio::test]
 async fn a_formation_as_a_stack_lists_the_changes_that_have_no_step() {
     let world = World::new().await;
     let template = |outputs: Value| {
