@@ -129,7 +129,7 @@ async def test_live_state(tmp_path: Path) -> None:
     text = text.replace("  page\n", f"  page\n  {secret}\n  {gone}\n").replace("\n", "\r\n")
     main.write_bytes(text.encode())
     home.run(main.parent, "apply", "--yes")
-    # The texts are too short to hold the changed secret, so they are not masked.
+    # The texts are too short to hold the changed secret, so they are not masked, and have quick fixes.
     for name, content in [("page.txt", "new"), ("other.txt", "😀"), ("key.txt", "canary-two")]:
         main.with_name(name).write_text(content)
     main.with_name("gone.txt").unlink()

@@ -10,13 +10,14 @@ use formwork_core_model::{
 use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
-use formwork_deploy::observe::drift::unabsorbed_drift;
+use formwork_deploy::observe::drift::{last_synced, unabsorbed_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_planner::{Opinions, Question, Round, plan_with};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +102,7 @@ impl Formae {
         for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let known = KnownDrift::load(&*self.services.reader, &stack.id).await?;
             let rows = input.rows.iter().filter(|row| row.stack == stack.id);
-            input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(row, &known)?))));
+            input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(&self.services, row, &known)?))));
         }
         Ok(())
     }
@@ -188,15 +189,16 @@ fn new_imports<'f>(forma: &'f Forma, rows: &[Row]) -> BTreeSet<(&'f str, &'f str
 }
 
 /// The last sync's observation of an object, if it had drifted.
-fn recorded(row: &Row, known: &KnownDrift) -> Option<Observation> {
+fn recorded(services: &Services, row: &Row, known: &KnownDrift) -> Option<Observation> {
     let object = row.current.as_ref()?;
     let native_id = object.native_id.clone();
     if known.gone_since(row).is_some() {
         return Some(Observation::Gone { row: row.id.clone(), native_id });
     }
     object.drifted_since.as_ref()?;
-    let (properties, at) = object.observed.clone()?;
-    Some(Observation::Present { row: row.id.clone(), native_id, properties, at })
+    let properties = last_synced(services, object)?;
+    let (_, at) = object.observed.as_ref()?;
+    Some(Observation::Present { row: row.id.clone(), native_id, properties, at: *at })
 }
 
 /// Removes deletion protection, which would fail the plan, and imports, which would need a read. It returns the rows that were protected.

@@ -14,7 +14,7 @@ use formwork_core_model::group::{inner_path, is_group, type_in};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Object, Observation,
     Patch, PatchOp, Path, Planned, PlannedLeaf, Row, RowId, Segment, SourceRange, Step, Stored, Timestamp,
-    TypeName, TypeRules, Unabsorbed, mask,
+    TypeName, TypeRules, Unabsorbed, digest_of, mask,
 };
 use formwork_planner::{
     IgnoredChanges, UndeclaredChange, changed_secrets, drift, observed_as_declared, unabsorbed,
@@ -23,6 +23,7 @@ use formwork_planner::{
 use formwork_secret::MIN_SECRET_BYTES;
 use formwork_services::services::Services;
 use std::borrow::Cow;
+use std::convert::Infallible;
 use std::sync::Arc;
 use undeclared::{recorded_changes, reverted_drift, shown_changes};
 
@@ -255,8 +256,23 @@ pub(crate) fn drift_with(
 /// The drift of a row's object that the last sync has recorded. No provider is called.
 pub fn recorded_drift(services: &Services, row: &Row) -> Option<ResourceDrift> {
     let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-    let (seen, _) = object.observed.as_ref()?;
+    let seen = &last_synced(services, object)?;
     describe_drift(services, row, changed_since_applied(services, row, seen, recorded_changes(seen))?)
+}
+
+/// The last sync's read of an object, with a mask for each changed value that it has stored as a digest. A comparison would
+/// take the digest for a secret that reads leave out, and find no drift.
+pub fn last_synced(services: &Services, object: &Object) -> Option<Stored> {
+    let (seen, _) = object.observed.as_ref()?;
+    let Ok(masked) = seen.try_map::<_, Infallible>(&mut |path, leaf| {
+        let is_changed = match object.echo.at(path) {
+            Some(Stored::Plain(applied)) => leaf.digest() != Some(digest_of(&services.key, &applied)),
+            Some(_) => false,
+            None => !matches!(path.segments().first(), Some(Segment::Key(name)) if name.starts_with('$')),
+        };
+        Ok(Some(if is_changed { Stored::Plain(mask()) } else { Stored::Leaf(leaf.clone()) }))
+    });
+    masked
 }
 
 /// Like [`recorded_drift`], and also for a deleted object.
