@@ -66,7 +66,8 @@ fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
             ("createOnly", hint.create_only),
             ("writeOnly", hint.write_only),
             ("opaque", hint.opaque),
-            ("hasProviderDefault", hint.has_provider_default),
+            // A known default is sent when its property is dropped, which this hint would forbid.
+            ("hasProviderDefault", hint.has_provider_default && property.default.is_none()),
         ];
         let mut hints: Vec<String> =
             flags.iter().filter(|(_, is)| *is).map(|(flag, _)| format!("{flag} = true")).collect();

@@ -6,6 +6,7 @@
 
 use crate::built_in::TypeHooks;
 use crate::error::Fault;
+use crate::hints::constant_default;
 use crate::identity;
 use formwork_core_model::{
     CheckContext, CoOwned, Diagnostic, Discovery, EdgeKind, ErrorCode, Expr, FieldHint, IndexBy, Kind,
@@ -269,7 +270,10 @@ fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
         hint.required &= !descriptor.defaults.contains(key);
         // Descriptors do not include a property's Pkl type, which is checked when the Pkl is evaluated.
         let within = Some(Box::new(nested.remove(key.as_str()).unwrap_or_default()));
-        let schema = PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, doc) };
+        let mut schema = PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, doc) };
+        if let Some(default) = constant_default(&descriptor.type_name, key) {
+            schema = schema.default(default);
+        }
         Ok((Arc::from(key.as_str()), schema))
     };
     let mut schema = Schema {

@@ -150,7 +150,8 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
         return Ok(path);
     }
     let Some(inner) = nested(block, name) else {
-        if let Some(AttributeKind::Plain(kind)) = block.attributes.get(name).map(|attribute| &attribute.kind) {
+        if let Some(AttributeKind::Plain(kind)) = block.attributes.get(name).map(|attribute| &attribute.kind)
+        {
             check_within(name, kind, rest)?;
         }
         return Ok([&path, rest].concat());

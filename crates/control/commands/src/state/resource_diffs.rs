@@ -102,7 +102,9 @@ impl Formae {
         for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let known = KnownDrift::load(&*self.services.reader, &stack.id).await?;
             let rows = input.rows.iter().filter(|row| row.stack == stack.id);
-            input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(&self.services, row, &known)?))));
+            input.observed.extend(
+                rows.filter_map(|row| Some((row.id.clone(), recorded(&self.services, row, &known)?))),
+            );
         }
         Ok(())
     }

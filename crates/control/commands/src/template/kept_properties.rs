@@ -3,7 +3,7 @@
 
 use super::dropped_properties::EarlierDeclarations;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Segment,
+    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Row, Segment,
 };
 use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of, rules_if_keeping};
 use formwork_services::types::catalog::TypeCatalog;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub(super) struct KeptWarnings {
     /// For those of plugins' resources, whose defaults only their providers know.
     pub(super) defaults: Vec<Diagnostic>,
-    /// For those of the types that keep every omitted property.
+    /// For those of the types that keep every omitted property, and of the providers that plan.
     pub(super) omitted: Vec<Diagnostic>,
 }
 
@@ -39,12 +39,11 @@ pub(super) fn warnings(
         let Some(row) = row.filter(|row| !renewed.contains(&row.id)) else { continue };
         let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else { continue };
         let keeps_all = rules_if_keeping(row, catalog).is_some();
-        // A provider that plans decides for itself.
-        if rules.abilities().plans {
-            continue;
-        }
+        let plans = rules.abilities().plans;
         for (name, property) in &rules.schema().properties {
+            // A provider that plans may reset the value.
             let is_kept = (keeps_all || property.hint.has_provider_default)
+                && (!plans || is_left_by(plan, row, name))
                 && earlier.declares(row, name)
                 && resource.properties.at(&Path::of([name])).is_none()
                 && has_value(object, name, property)
@@ -54,7 +53,7 @@ pub(super) fn warnings(
             }
             let message = format!("`{}.{name}` is no longer declared, but keeps its value", resource.label);
             let hint = match cleared_value(property) {
-                _ if !keeps_all => {
+                None if !keeps_all => {
                     "to change it, declare it again: only its provider knows its default".to_owned()
                 }
                 Some(cleared) if cleared.is_null() => format!("to clear it, declare `{name}: null`"),
@@ -63,11 +62,18 @@ pub(super) fn warnings(
             };
             let path = resource.properties_path.key(Arc::clone(name));
             let warning = Diagnostic::warning(ErrorCode::MissingProperty, path, message);
-            let list = if keeps_all { &mut warnings.omitted } else { &mut warnings.defaults };
+            let list = if keeps_all || plans { &mut warnings.omitted } else { &mut warnings.defaults };
             list.push(warning.at(desired.source_map.key_place(&resource.path)).hint(hint));
         }
     }
     warnings
+}
+
+/// Whether a plan leaves the value of a row's dropped property as drift.
+fn is_left_by(plan: &Plan, row: &Row, name: &str) -> bool {
+    let steps = plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
+    let mut left = steps.filter_map(|step| step.recorded.as_ref()).flat_map(|recorded| &recorded.baseline);
+    left.any(|(path, _)| *path == Path::of([name]))
 }
 
 /// One warning for each secret of a plugin's resource that is to keep its previous value, and has none. It is left out.

@@ -41,6 +41,8 @@ impl BoxType {
             let within = Some(Box::new(within));
             (name.into(), PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, "") })
         });
+        let limit = PropertySchema { within: Some(Box::default()), ..PropertySchema::new(Kind::Any, "") };
+        let properties = properties.chain([("limit".into(), limit.default(-1))]);
         let schema = Schema { type_name: BOX.into(), doc: "".into(), properties: properties.collect() };
         Self(Arc::new(schema), TypeCapabilities::of_plugin())
     }
@@ -72,7 +74,7 @@ impl Catalog for BoxType {
     }
 }
 
-async fn world() -> World {
+pub(crate) async fn world() -> World {
     let clock = Arc::new(Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     world_over(store, clock).await
@@ -109,11 +111,11 @@ fn forcing(mut forma: Json) -> Json {
     forma
 }
 
-fn set(world: &World, name: &str, value: Json) {
+pub(crate) fn set(world: &World, name: &str, value: Json) {
     world.cloud().objects.values_mut().next().unwrap()[name] = value;
 }
 
-fn live(world: &World) -> Json {
+pub(crate) fn live(world: &World) -> Json {
     world.cloud().objects.values().next().unwrap().clone()
 }
 
@@ -128,7 +130,7 @@ fn removed(world: &World) -> Json {
         .collect()
 }
 
-async fn patch(world: &World, properties: Json) -> Result<(), ControlError> {
+pub(crate) async fn patch(world: &World, properties: Json) -> Result<(), ControlError> {
     let request = ApplyForma { mode: Mode::Patch, ..world.request(forma(properties)) };
     if let Some(operation) = world.control.formae.apply(&world.admin, request).await?.operation {
         world.succeeds(&operation).await;

@@ -8,6 +8,7 @@ mod assessments;
 mod commands;
 mod contents;
 mod damaged_records;
+mod dropped_properties;
 mod effects;
 mod emergencies;
 mod emptied_stacks;

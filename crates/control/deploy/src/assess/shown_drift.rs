@@ -10,7 +10,9 @@ use crate::describe::changes::{PlanChange, changes};
 use crate::observe::drift::{DriftChange, DriftFound};
 use crate::observe::pasted::{SecretSources, has_ignored_text, has_new_text};
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{OperationKind, Amend, Amendment, DriftedProperty, Path, Row, Segment, Step, Unabsorbed};
+use formwork_core_model::{
+    Amend, Amendment, DriftedProperty, OperationKind, Path, Row, Segment, Step, Unabsorbed,
+};
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
@@ -63,8 +65,8 @@ impl Assessor {
         let edited: BTreeSet<&str> = rows_with_foreign_text(prepared)
             .filter_map(|row| Some(row.current.as_ref()?.native_id.as_str()))
             .collect();
-        let deploys_template =
-            prepared.is_of_formation(self.services.conventions) && prepared.plan.kind != OperationKind::Delete;
+        let deploys_template = prepared.is_of_formation(self.services.conventions)
+            && prepared.plan.kind != OperationKind::Delete;
         for change in &mut changes {
             let row = change.details.steps.iter().find_map(|id| prepared.plan.step(*id)?.row.existing());
             let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {

@@ -36,7 +36,9 @@ pub fn keep_baseline(
     keep_applied_content(rules.hints, step, earlier, result);
     let comparison = StepResult { rules, step, earlier, result, declared, has_written };
     let mut kept = comparison.untouched_values();
-    kept.extend(recorded.into_iter().flat_map(|recorded| recorded.baseline.iter().cloned()));
+    // A write may have reset a value that its plan expected to stay.
+    let staying = recorded.into_iter().flat_map(|recorded| &recorded.baseline);
+    kept.extend(staying.filter(|(path, _)| !has_written || comparison.was_there(path)).cloned());
     // The marks of a read and of an unfinished run say nothing about later ones.
     if result.certainty == Certainty::Certain {
         result.echo = without_member(&without_member(&result.echo, UNWATCHED), ATTEMPTED);

@@ -4,6 +4,8 @@
 mod defaults;
 mod postgres_extracts;
 
+pub(crate) use defaults::constant_default;
+
 use crate::Plugin;
 use crate::installed::Installed;
 use crate::manifest::Manifest;

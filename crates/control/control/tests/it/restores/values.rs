@@ -140,17 +140,13 @@ async fn a_rollback_resets_a_default_that_the_source_has_set_and_dropped() {
     bench.set("web", "tier", "small");
     bench.succeed(with_tier(things("web=1"))).await;
 
-    assert_eq!(
-        bench.warnings(things("web=1")).await,
-        ["`web.tier` is no longer declared, but its live value stays"]
-    );
     bench.succeed(things("web=1")).await;
-    assert_eq!(bench.warnings(things("web=1")).await, [""; 0]);
     assert_eq!(bench.get("web", "tier"), "large");
 
     bench.roll_back(good).await;
     assert_eq!(bench.get("web", "tier"), "small");
     assert_eq!(bench.warnings(things("web=1")).await, [""; 0]);
+    assert_eq!(bench.world.sync().await.changed, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -93,6 +93,11 @@ impl Tenant {
         assert_eq!(self.deploy(request).await.unwrap().status, FormationStatus::Failed);
     }
 
+    async fn has_drifted(&self) -> bool {
+        let formation = self.formation.as_ref().unwrap();
+        self.control.drift_reports.formation(&self.admin, formation).await.unwrap().has_drifted()
+    }
+
     async fn view(&self) -> FormationView {
         self.control.formation_views.get(&self.admin, self.formation.as_ref().unwrap()).await.unwrap()
     }
@@ -195,7 +200,9 @@ async fn a_plan_warns_of_a_value_that_stays_until_null_clears_it() {
     assert_eq!(tenant.findings(&agent_with(&json!({}))).await, (0, warning.to_owned()));
     tenant.succeeds(of_resources(&agent_with(&json!({})))).await;
     assert_eq!(tenant.property("A", "model").await, "x");
+    assert!(tenant.has_drifted().await, "the value that stays is drift");
     tenant.succeeds(of_resources(&agent_with(&json!({ "model": null })))).await;
+    assert!(!tenant.has_drifted().await);
     assert_eq!(tenant.property("A", "model").await, Json::Null);
     assert_eq!(tenant.findings(&agent_with(&json!({}))).await, (0, String::new()));
 }

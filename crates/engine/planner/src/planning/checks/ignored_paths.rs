@@ -35,7 +35,8 @@ fn correction(properties: &Expr, selectors: &[Selector]) -> Option<String> {
     let mut value = child(properties, names.first()?)?;
     for at in 1..names.len() {
         let parent = names[..at].join(".");
-        if value.as_plain().is_some_and(|plain| plain.is_string() || plain.is_number() || plain.is_boolean()) {
+        if value.as_plain().is_some_and(|plain| plain.is_string() || plain.is_number() || plain.is_boolean())
+        {
             return Some(format!("`{parent}` has no parts, so ignore all of it"));
         }
         let next = child(&value, names[at]);
@@ -57,8 +58,10 @@ mod tests {
     use serde_json::json;
 
     fn correction_of(path: &str) -> Option<String> {
-        let tags = json!({ "app": "a", "app.io/name": "b", "x.io/y": "c", "deep": { "er": 1 }, "deep.er": 2 });
-        let properties = Expr::Plain(json!({ "inputs": { "tags": tags, "none": null }, "text": "t", "list": [1] }));
+        let tags =
+            json!({ "app": "a", "app.io/name": "b", "x.io/y": "c", "deep": { "er": 1 }, "deep.er": 2 });
+        let properties =
+            Expr::Plain(json!({ "inputs": { "tags": tags, "none": null }, "text": "t", "list": [1] }));
         correction(&properties, path.parse::<PathPattern>().expect(path).selectors())
     }
 
@@ -78,7 +81,9 @@ mod tests {
     #[test]
     fn a_path_may_name_values_that_are_not_declared() {
         let paths = ["inputs.tags.other", "inputs.tags.new.key", "inputs.none.a", "inputs.tags.deep.er"];
-        for path in paths.into_iter().chain(["list.0.a", "list[*].a", "other.a", "*", r#"inputs.tags["x.io/y"]"#]) {
+        for path in
+            paths.into_iter().chain(["list.0.a", "list[*].a", "other.a", "*", r#"inputs.tags["x.io/y"]"#])
+        {
             assert_eq!(correction_of(path), None, "{path}");
         }
     }

@@ -1,7 +1,7 @@
 //! Errors and warnings about declarations and their steps. A check adds no step, and asks no provider.
 
-mod dropped_defaults;
 mod identity;
+mod ignored_paths;
 mod immutable;
 mod other_addresses;
 mod previous;

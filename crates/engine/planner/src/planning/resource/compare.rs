@@ -2,9 +2,9 @@
 //!
 //! A `Record` step changes only the resource's row, and calls no provider.
 
-use super::{PendingChange, ResourcePlanner, kept_paths};
+use super::{PendingChange, ResourcePlanner, dropped, kept_paths};
 use crate::change::{
-    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, as_configured, merge, merge_base,
+    ChangeDecision, DeclaredProperties, ExistingObject, Member, MergeRules, as_configured, merge, merge_base,
     merged_into_existing, removing,
 };
 use crate::planning::case::DeclaredResource;
@@ -12,7 +12,10 @@ use crate::planning::cause::setting_links;
 use crate::planning::coverage::gains_coverage;
 use crate::planning::draft::NativeIdEffect;
 use crate::planning::resolve::SecretSource;
-use formwork_core_model::{Action, Cause, Condition, Inputs, Object, Ownership, Row, RowId, RowRef, Tree};
+use formwork_core_model::{
+    Action, Cause, Condition, Inputs, Object, Ownership, Path, Planned, Row, RowId, RowRef, Tree, with_value,
+};
+use std::borrow::Cow;
 
 impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Compares an existing object with its declaration, and adds the resulting steps.
@@ -40,15 +43,22 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let configured =
             existing.observed.filter(|_| is_provider_patch).map(|seen| as_configured(object, seen));
         let patched = ExistingObject { observed: configured.as_ref().or(existing.observed), ..existing };
+        let errors = self.found.error_count();
+        let resolved = self.resolve_properties(case, Some(&object.sent), case.secret_source());
+        let defaults = self.restored_defaults(case, row, &existing, &resolved);
         // With additive ownership, compare the declaration merged into the existing values, and keep the unmerged
         // one for the inputs.
-        let owned = |declared: DeclaredProperties<'a>| match existing.ownership {
-            Ownership::Additive => (merged_into_existing(&patched, declared.clone()), Some(declared)),
-            _ => (declared, None),
+        let owned = |mut declared: DeclaredProperties<'a>| {
+            if existing.ownership == Ownership::Additive {
+                return (merged_into_existing(&patched, declared.clone()), Some(declared));
+            }
+            for (name, default) in &defaults {
+                let default = Member::Planned(Cow::Owned(Planned::Plain(default.clone())));
+                declared.0.push((name.to_string().into(), default));
+            }
+            (declared, None)
         };
-        let errors = self.found.error_count();
-        let (mut properties, mut plain) =
-            owned(self.resolve_properties(case, Some(&object.sent), case.secret_source()));
+        let (mut properties, mut plain) = owned(resolved);
         let mut decision = case.decide(&existing, &properties);
         // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
         let lacks = || case.secret_source() == SecretSource::Lost && !kept_paths(&properties).is_empty();
@@ -92,7 +102,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             decision = removing(decision, seen, &recorded.removed);
         }
         self.checks().warn_taken_as_given(case, &existing, &properties, &decision);
-        let decision = self.checks().note_dropped_defaults(case, &existing, &properties, decision);
+        let recorded = dropped::record(case, &existing, &properties, &defaults, &decision);
+        if recorded.is_some() && decision == ChangeDecision::NoOp {
+            decision = ChangeDecision::Record;
+        }
         let decision = self.with_repair(case, decision);
         let amendments = if case.adopts { Vec::new() } else { self.draft.amendments(case, row, object) };
         if decision == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
@@ -115,7 +128,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         if let Some(plain) = plain {
             inputs = merged_inputs(&patched, &plain, inputs);
         }
-        let change = PendingChange { row, object, properties, declared, inputs };
+        for (name, default) in defaults {
+            inputs = with_value(&inputs, &Path::of([&name]), Some(Inputs::Plain(default)));
+        }
+        let change = PendingChange { row, object, properties, declared, inputs, recorded };
         if !case.resource().handling.fixed.is_empty() {
             return self.replace_for_fixed_paths(case, change, decision);
         }

@@ -3,6 +3,7 @@
 mod adopt;
 mod compare;
 mod data;
+mod dropped;
 mod marking;
 mod replace;
 mod reread;
@@ -24,7 +25,7 @@ use crate::ImportKey;
 use crate::change::DeclaredProperties;
 use formwork_core_model::{
     Action, CauseKind, DeletionPolicy, Diagnostics, Guard, Inputs, Object, OnFailure, Patch, PatchOp, Path,
-    Planned, Row, Step, Stored, TargetName, Undo,
+    Planned, RecordedValues, Row, Step, Stored, TargetName, Undo,
 };
 use std::collections::BTreeMap;
 
@@ -88,6 +89,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
             self.checks().reject_ignoring(&case);
             return self.read_data(&case);
         }
+        self.checks().reject_unmatchable_paths(&case);
         let first = self.draft.next_id();
         if !self.plan_import(&case) {
             self.plan_object(&case);
@@ -223,15 +225,17 @@ pub(crate) struct PendingChange<'a> {
     /// The declared properties, if `properties` has other values at ignored paths.
     pub(crate) declared: Option<DeclaredProperties<'a>>,
     pub(crate) inputs: Inputs,
+    /// The step's record, if it has more than that of the declaration.
+    pub(crate) recorded: Option<Box<RecordedValues>>,
 }
 
 impl PendingChange<'_> {
-    /// Sets the step's `before`, `after` and `inputs`.
+    /// Sets the step's `before`, `after`, `inputs` and `recorded`.
     fn fill(self, case: &DeclaredResource<'_, '_>, step: &mut Step) {
         step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
         step.after = Some(self.properties.to_planned());
         step.inputs = Some(self.inputs);
-        step.recorded.clone_from(&case.resource().handling.recorded);
+        step.recorded = self.recorded.or_else(|| case.resource().handling.recorded.clone());
     }
 }
 

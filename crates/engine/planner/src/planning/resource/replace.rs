@@ -39,7 +39,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let previous = (!retyped).then_some(&object.sent);
         self.checks().reject_missing_previous(case, previous);
         let (properties, inputs) = self.resolved(case, previous, SecretSource::MustSend);
-        let change = PendingChange { row, object, properties, declared: None, inputs };
+        let change = PendingChange { row, object, properties, declared: None, inputs, recorded: None };
         self.replace(case, change, Vec::new(), Condition::Always, Some(text));
     }
 
@@ -75,7 +75,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let why = format!("`{}` {why}", case.resource().label);
         self.replace(
             case,
-            PendingChange { row, object, properties, declared: None, inputs },
+            PendingChange { row, object, properties, declared: None, inputs, recorded: None },
             patch,
             Condition::Always,
             Some(why),
