@@ -97,7 +97,8 @@ pub const NEWEST: &str = "$newest";
 pub const GROUP_SECRET_MARKS: &str = "$secretMarks";
 /// Is `true` for a group whose plan follows from its declaration and its objects alone.
 pub const SELF_CONTAINED: &str = "$selfContained";
-/// The paths in a group's objects whose changes are never drift, by address: outputs, and those that its code ignores.
+/// The paths whose changes are no drift, by the address of their object, which is empty for a resource's own: outputs, those
+/// that a group's code ignores, and the attributes that a newer provider has added.
 pub const UNWATCHED: &str = "$unwatched";
 /// The names of the attributes that a group's code sets, by address. Without it, all count as set.
 pub const DECLARED_ATTRIBUTES: &str = "$declaredAttributes";

@@ -11,7 +11,7 @@ use crate::object::{Object, StoredObject};
 use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
 use crate::value::properties::{View, render};
-use formwork_core_model::reserved::REMAINS;
+use formwork_core_model::reserved::{REMAINS, UNWATCHED};
 use formwork_model::{Json, OMITTED_SECRETS, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
 
@@ -32,8 +32,11 @@ impl Bridge {
                 local_files::remains(&session.kind.name, &StoredObject::parse(private)?, &directory, prior);
             return Ok(remains.map(|remains| (remains, private.clone())));
         }
+        let mut known: Vec<String> = Vec::new();
         let (earlier, fresh) = if let Some(private) = private {
-            let earlier = session.load(StoredObject::parse(private)?).await?;
+            let stored = StoredObject::parse(private)?;
+            known.extend(stored.state.as_object().into_iter().flat_map(serde_json::Map::keys).cloned());
+            let earlier = session.load(stored).await?;
             // A host that was killed after storing the outcome never released its receipt.
             if let Some((receipts, token)) = self.0.receipts.get().zip(earlier.notes.token) {
                 receipts.remove(token);
@@ -66,6 +69,12 @@ impl Bridge {
             let mut properties = omitted::redacted(block, &shown, hidden);
             if request.prior_properties.as_ref().is_some_and(|prior| prior.get(OMITTED_SECRETS).is_none()) {
                 omitted::report_changes(block, &earlier.state, hidden, &mut properties);
+            }
+            // A state has every attribute of the provider that wrote it, if only as null.
+            let names = block.attributes.keys().chain(block.blocks.keys());
+            let new: Vec<_> = names.filter(|name| !known.contains(name) && !properties[*name].is_null()).collect();
+            if !new.is_empty() {
+                properties[UNWATCHED] = serde_json::json!({ "": new });
             }
             properties
         };

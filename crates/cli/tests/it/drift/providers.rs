@@ -100,6 +100,31 @@ fn a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
 }
 
 #[test]
+fn an_opened_port_is_drift_and_the_stacks_own_rules_are_not() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let header = r#"import "@tfaws/tfaws.pkl"
+import "@tfaws/ec2/security_group.pkl"
+import "@tfaws/ec2/security_group_rule.pkl"
+local settings = new tfaws.Config { region = "us-east-1" }
+local web = new security_group.SecurityGroup { label = "web"; name = "web" }
+local ssh = new security_group_rule.SecurityGroupRule {
+  label = "ssh"; type_ = "ingress"; securityGroupId = web.res.id
+  protocol = "tcp"; fromPort = 22; toPort = 22; cidrBlocks { "10.0.0.0/8" }
+}"#;
+    let Some(stack) = Stack::new("aws", &moto.variables(), header) else { return };
+    stack.apply(0, "web; ssh");
+    let said = stack.run(0, CHECK);
+    assert!(!said.contains("ingress"), "{said}");
+
+    let open = "aws('ec2').authorize_security_group_ingress(GroupName='web', IpProtocol='tcp', FromPort=22, \
+                ToPort=22, CidrIp='0.0.0.0/0')";
+    moto.python(open).unwrap();
+    stack.apply(0, r#"(web) { tags { ["team"] = "shop" } }; ssh"#);
+    let said = stack.run(10, CHECK);
+    assert!(said.contains("0.0.0.0/0"), "{said}");
+}
+
+#[test]
 fn a_new_value_of_a_secret_is_drift_unless_it_is_ignored_or_our_own() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"

@@ -256,6 +256,38 @@ async fn a_value_that_another_resource_manages_is_no_drift() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_changed_default_stays_drift_through_other_writes_until_it_is_declared() {
+    let world = world().await;
+    world.provider.next(Operation::Read, "box", How::Answer(json!({ "name": "box", "zone": "east" })));
+    world.apply(forma(json!({}))).await.unwrap();
+    set(&world, "zone", json!("west"));
+    // This is a record, since the object has the tags already.
+    set(&world, "tags", json!({ "a": "1" }));
+    for tags in [json!({ "a": "1" }), json!({ "a": "2" })] {
+        world.apply(forma(json!({ "tags": tags }))).await.unwrap();
+        set(&world, "zone", json!("west"));
+        let report = world.control.drift_reports.stack(&world.admin, Some(&world.project), "site").await.unwrap();
+        assert!(report.has_drifted(), "{tags}");
+        assert_eq!(world.sync().await.changed, 1);
+    }
+    world.apply(forma(json!({ "tags": { "a": "2" }, "zone": "west" }))).await.unwrap();
+    assert_eq!(world.sync().await.changed, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resource_of_another_stack_accounts_for_its_element() {
+    let world = world().await;
+    let mut both = with_reader(json!({}));
+    both["Stacks"] = json!([{ "Label": "site" }, { "Label": "people" }]);
+    both["Resources"][1]["Stack"] = "people".into();
+    world.apply(both).await.unwrap();
+    set(&world, "readers", json!(["carol"]));
+    assert_eq!(world.sync().await.changed, 0);
+    set(&world, "readers", json!(["carol", "mallory"]));
+    assert_eq!(world.sync().await.changed, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_default_that_only_reads_show_is_no_drift() {
     let world = world().await;
     let read = json!({ "name": "box", "readers": ["owner"] });
@@ -266,7 +298,7 @@ async fn a_default_that_only_reads_show_is_no_drift() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_patch_watches_no_omitted_property_and_keeps_a_value_that_has_appeared() {
+async fn a_patch_keeps_a_value_that_has_appeared() {
     let world = world().await;
     // A patch needs a stack that exists.
     let mut other = forma(json!({}));
@@ -275,8 +307,9 @@ async fn a_patch_watches_no_omitted_property_and_keeps_a_value_that_has_appeared
     world.apply(other).await.unwrap();
     patch(&world, json!({})).await.unwrap();
     set(&world, "readers", json!(["everyone"]));
-    assert_eq!(world.sync().await.changed, 0);
+    assert_eq!(world.sync().await.changed, 1);
 
+    set(&world, "readers", json!([]));
     world.apply(forma(json!({ "zone": "west" }))).await.unwrap();
     set(&world, "readers", json!(["ada"]));
     patch(&world, json!({ "zone": "east" })).await.unwrap();

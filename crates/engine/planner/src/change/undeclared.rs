@@ -8,7 +8,7 @@ use super::changed_secrets::changed_inner_secrets;
 use super::declared::{elements, is_digest, members_named, without_ignored};
 use super::ignored::IgnoredChanges;
 use super::ignored::co_owned::without_foreign;
-use super::rule::{hint, is_private};
+use super::rule::is_private;
 use super::shared::{OwnObjects, Subject, may_be_shared};
 use formwork_core_model::group::{RESOURCES, inner_path, type_in};
 use formwork_core_model::reserved::{DECLARED_ATTRIBUTES, UNWATCHED};
@@ -71,9 +71,7 @@ pub fn undeclared_changes(
         else {
             return true;
         };
-        // A provider's next plan resets a property that it has no default for, whoever has set it.
-        let is_reset = rules.plans && !rules.is_group && !hint(rules.schema, name).has_provider_default;
-        if is_reset || change.is == mask() {
+        if change.is == mask() {
             return true;
         }
         let subject = Subject { row, type_name, attributes };
@@ -129,8 +127,9 @@ fn own_differences(
 ) -> Vec<UndeclaredChange> {
     let type_name = object.type_name.as_str();
     let sent = object.sent.comparable();
+    let unwatched = live.at(&Path::of([UNWATCHED, ""])).unwrap_or_default().masked();
     let [before, after] = [baseline, live].map(|state| {
-        let own = without_foreign(rules.schema, state, &[&object.sent]).masked();
+        let own = watched(&without_foreign(rules.schema, state, &[&object.sent]).masked(), &unwatched);
         rules.hints.without_moved(type_name, &without_ignored(own, &sent))
     });
     let namespace = type_name.split("::").next().unwrap_or_default();
@@ -149,10 +148,10 @@ fn own_differences(
     comparison.found
 }
 
-/// Whether a response may lack a property although the object has a value for it: its default settles late or comes with a
-/// newer provider, or the type's writes are not followed by a read.
+/// Whether a plugin's response may lack a property although the object has a value for it: it is a default, or the type's
+/// writes are not followed by a read.
 fn may_be_unseen(rules: &DriftRules<'_>, property: &PropertySchema) -> bool {
-    property.hint.has_provider_default || property.within.is_none() && !rules.plans
+    !rules.plans && (property.hint.has_provider_default || property.within.is_none())
 }
 
 /// Whether an attribute [stands for a content](super::ContentChange).
@@ -286,7 +285,7 @@ pub(super) fn is_declared(declared: &Json, address: &str, name: &str) -> bool {
     declared[address].as_array().is_none_or(|names| names.iter().any(|other| other == name))
 }
 
-/// The attributes of a group's object without those at the `unwatched` paths.
+/// An object's attributes without those at the `unwatched` paths.
 fn watched(attributes: &Json, unwatched: &Json) -> Json {
     match IgnoredChanges::of_provider(unwatched) {
         Some(ignored) => ignored.removed_from(&attributes.clone().into()).masked(),

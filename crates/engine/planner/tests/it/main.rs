@@ -15,3 +15,4 @@ mod skips;
 mod stack_order;
 mod stacks;
 mod tiers;
+mod undeclared;

@@ -79,3 +79,16 @@ async fn a_forced_replacement_overwrites_changed_content() {
     scene.control.operations.wait(&operation).await.unwrap();
     assert_eq!(scene.object("api")["zone"], "south");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_run_excuses_only_what_it_was_to_change() {
+    let call = |zone: &str, value: &str| json!({ "call": { "name": "app", "zone": zone, "value": value } });
+    let scene = Scene::with(&call("east", "works")).await;
+    assert!(scene.apply(&call("west", "fails")).await.is_some());
+    let set_objects = |objects: Json| scene.provider.cloud().objects.values_mut().next().unwrap()["resources"] = objects;
+    // The run was to replace the object.
+    set_objects(json!({}));
+    assert!(!drift(&scene).await.has_drifted());
+    set_objects(json!({ "test_thing.this": { "name": "hotfix" } }));
+    assert!(drift(&scene).await.has_drifted());
+}
