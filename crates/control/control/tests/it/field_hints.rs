@@ -266,7 +266,8 @@ async fn a_changed_default_stays_drift_through_other_writes_until_it_is_declared
     for tags in [json!({ "a": "1" }), json!({ "a": "2" })] {
         world.apply(forma(json!({ "tags": tags }))).await.unwrap();
         set(&world, "zone", json!("west"));
-        let report = world.control.drift_reports.stack(&world.admin, Some(&world.project), "site").await.unwrap();
+        let report =
+            world.control.drift_reports.stack(&world.admin, Some(&world.project), "site").await.unwrap();
         assert!(report.has_drifted(), "{tags}");
         assert_eq!(world.sync().await.changed, 1);
     }

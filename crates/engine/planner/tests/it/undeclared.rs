@@ -26,12 +26,18 @@ fn own(stack: &str, type_name: &str, properties: &Json) -> Row {
 /// The expected value of each change, by its path. All keys of the read are settable, except `size`.
 fn drift(row: &Row, live: &Json, others: &[Row]) -> Json {
     let property = |name: &String| {
-        let hint = FieldHint { has_provider_default: true, write_only: name == "password", ..FieldHint::default() };
+        let hint =
+            FieldHint { has_provider_default: true, write_only: name == "password", ..FieldHint::default() };
         let within = Some(Box::<NestedHints>::default());
         (name.as_str().into(), PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, "") })
     };
-    let names = live.as_object().expect("properties").keys().filter(|name| *name != "size" && !name.starts_with('$'));
-    let schema = Schema { type_name: row.type_name.clone(), doc: "".into(), properties: names.map(property).collect() };
+    let names =
+        live.as_object().expect("properties").keys().filter(|name| *name != "size" && !name.starts_with('$'));
+    let schema = Schema {
+        type_name: row.type_name.clone(),
+        doc: "".into(),
+        properties: names.map(property).collect(),
+    };
     let mut hints = PluginHints::default();
     hints.add_complete_reads("BUILTIN");
     let rules = DriftRules {
@@ -77,30 +83,48 @@ fn a_port_that_is_opened_by_hand_is_drift_beside_the_stacks_own_rules() {
 
 #[test]
 fn an_attachment_accounts_for_its_policy_only_where_its_name_is_valid() {
-    let state = |policies: &[&str]| json!({ "id": "worker", "name": "worker", "managed_policy_arns": policies });
+    let state =
+        |policies: &[&str]| json!({ "id": "worker", "name": "worker", "managed_policy_arns": policies });
     let role = row("prod", "AWS::IAM::Role", &json!({ "name": "worker" }), &state(&[]));
-    let attachment = |stack, policy: &str| own(stack, "AWS::IAM::Attachment", &json!({ "role": "worker", "policy_arn": policy }));
+    let attachment = |stack, policy: &str| {
+        own(stack, "AWS::IAM::Attachment", &json!({ "role": "worker", "policy_arn": policy }))
+    };
     let others = [attachment("prod", "arn:logs"), attachment("dev", "arn:admin")];
     assert_eq!(drift(&role, &state(&["arn:logs"]), &others), json!({}));
-    assert_eq!(drift(&role, &state(&["arn:admin", "arn:logs"]), &others), json!({ "managed_policy_arns": ["arn:logs"] }));
+    assert_eq!(
+        drift(&role, &state(&["arn:admin", "arn:logs"]), &others),
+        json!({ "managed_policy_arns": ["arn:logs"] })
+    );
 }
 
 #[test]
 fn a_resource_that_is_named_after_a_property_accounts_for_all_of_it() {
     let state = |enabled: bool| json!({ "id": "logs", "versioning": { "enabled": enabled } });
     let bucket = row("shop", "AWS::S3::Bucket", &json!({}), &state(false));
-    let versioning = own("shop", "AWS::S3::BucketVersioning", &json!({ "bucket": "logs", "status": "Enabled" }));
+    let versioning =
+        own("shop", "AWS::S3::BucketVersioning", &json!({ "bucket": "logs", "status": "Enabled" }));
     assert_eq!(drift(&bucket, &state(true), &[versioning]), json!({}));
     assert_eq!(drift(&bucket, &state(true), &[]), json!({ "versioning": { "enabled": false } }));
 }
 
 #[test]
 fn a_changed_default_is_drift() {
-    let file = row("s", "BUILTIN::File", &json!({}), &json!({ "mode": "0600", "owner": "app", "connectionLimit": -1 }));
+    let file = row(
+        "s",
+        "BUILTIN::File",
+        &json!({}),
+        &json!({ "mode": "0600", "owner": "app", "connectionLimit": -1 }),
+    );
     let live = json!({ "mode": "0666", "owner": "eve", "connectionLimit": 0, "validUntil": "2030" });
-    assert_eq!(drift(&file, &live, &[]), json!({ "mode": "0600", "owner": "app", "connectionLimit": -1, "validUntil": null }));
+    assert_eq!(
+        drift(&file, &live, &[]),
+        json!({ "mode": "0600", "owner": "app", "connectionLimit": -1, "validUntil": null })
+    );
     let mount = row("s", "VAULT::Mount", &json!({}), &json!({ "max_lease_ttl_seconds": 0 }));
-    assert_eq!(drift(&mount, &json!({ "max_lease_ttl_seconds": 9 }), &[]), json!({ "max_lease_ttl_seconds": 0 }));
+    assert_eq!(
+        drift(&mount, &json!({ "max_lease_ttl_seconds": 9 }), &[]),
+        json!({ "max_lease_ttl_seconds": 0 })
+    );
 }
 
 #[test]
