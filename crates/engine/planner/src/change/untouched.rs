@@ -9,7 +9,9 @@ use super::undeclared::{DriftRules, differences, is_declared};
 use super::with_values;
 use crate::opinion::overlap;
 use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path};
-use formwork_core_model::reserved::{ATTEMPTED, BASELINE, DECLARED_ATTRIBUTES, UNWATCHED};
+use formwork_core_model::reserved::{
+    ADDED, ATTEMPTED, BASELINE, CHANGED_SOURCES, DECLARED_ATTRIBUTES, UNWATCHED,
+};
 use formwork_core_model::{
     Action, Certainty, Json, OMITTED_SECRETS, Object, Patch, Path, Segment, Step, Stored,
 };
@@ -25,6 +27,12 @@ pub fn keep_baseline(
     let declared = result.echo.at(&Path::of([DECLARED_ATTRIBUTES])).unwrap_or_default().masked();
     if !declared.is_null() {
         result.echo = without_member(&result.echo, DECLARED_ATTRIBUTES);
+    }
+    // A read that equals the response counts as unchanged, so the response must not have these.
+    for report in [ADDED, CHANGED_SOURCES] {
+        if result.echo.at(&Path::of([report])).is_some() {
+            result.echo = without_member(&result.echo, report);
+        }
     }
     let is_in_place = matches!(step.action, Action::Update | Action::Record | Action::Rename { .. });
     let Some(earlier) = earlier.filter(|_| is_in_place && step.edit_role().is_none()) else { return };

@@ -339,7 +339,9 @@ pub(crate) fn changed_since_applied(
         !change.is_ignored(row.declared_metadata(), &object.sent.masked())
     });
     for change in shown_changes(services, object, live, undeclared).into_iter().chain(contents) {
-        if changes.iter().all(|other| !other.path.contains(&change.path)) {
+        // An added value is not among the properties, so no other change shows it.
+        let is_added = change.is.is_some() && live.at(&change.path).is_none();
+        if is_added || changes.iter().all(|other| !other.path.contains(&change.path)) {
             changes.push(change);
         }
     }

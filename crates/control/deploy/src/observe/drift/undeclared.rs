@@ -8,8 +8,8 @@ use formwork_core_model::{
     Catalog as _, DriftedProperty, Json, Object, Observation, Patch, PatchOp, Path, Row, Step, Stored, mask,
 };
 use formwork_planner::{
-    DriftRules, IgnoredChanges, OwnObjects, UndeclaredChange, UndeclaredChanges, baseline_in, baseline_marks,
-    reverted_objects, undeclared_changes, with_baseline,
+    DriftRules, IgnoredChanges, OwnObjects, UndeclaredChange, UndeclaredChanges, added_values, baseline_in,
+    baseline_marks, reverted_objects, undeclared_changes, with_baseline, with_values,
 };
 use formwork_services::services::Services;
 use std::borrow::Cow;
@@ -36,7 +36,23 @@ pub(crate) fn unexplained(
     let mut changes =
         with_rules(services, row, live, |rules, live| undeclared_changes(rules, row, live, own));
     changes.retain(|change| !is_unwritten(live, &change.path));
+    changes.extend(additions(row, live));
     changes
+}
+
+/// The values that a plugin reports as added by others, unless they are ignored.
+fn additions(row: &Row, live: &Stored) -> Vec<UndeclaredChange> {
+    let mut added = added_values(live);
+    if !added.is_empty()
+        && let Some(ignored) = IgnoredChanges::from_metadata(row.declared_metadata())
+    {
+        let ignored = ignored.paths_in(&with_values(live, &added));
+        added.retain(|(path, _)| !ignored.iter().any(|outer| outer.contains(path)));
+    }
+    added
+        .into_iter()
+        .map(|(path, value)| UndeclaredChange { path, was: Json::Null, is: value.masked() })
+        .collect()
 }
 
 /// Calls `compare` with the rules of a row's type, and with its live properties without the ignored changes.
@@ -107,8 +123,12 @@ pub fn with_drift_marks(row: &Row, live: Stored, drift: Option<&ResourceDrift>) 
 
 /// The changes that a stored read is [marked](with_drift_marks) with.
 pub(super) fn recorded_changes(seen: &Stored) -> Vec<UndeclaredChange> {
+    let added = added_values(seen);
     let change = |(path, was): (Path, Stored)| {
         let was = was.masked();
+        if let Some((path, value)) = added.iter().find(|(other, _)| other.pointer() == path.pointer()) {
+            return UndeclaredChange { path: path.clone(), was, is: value.masked() };
+        }
         let is = if was == mask() { mask() } else { seen.at(&path).unwrap_or_default().masked() };
         UndeclaredChange { path, was, is }
     };
