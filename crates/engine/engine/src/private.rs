@@ -10,7 +10,7 @@ use crate::slots::{RowSlotsError, SlotError, of_row};
 use formwork_core_model::group::{READS, REQUESTED, Requested};
 use formwork_core_model::{
     Action, InstanceKey, Json, NativeId, Object, Plan, PlanAttachments, Row, RowId, Secret, SlotId, Step,
-    TargetName, TargetRev, TypeName, sha256_hex,
+    TargetName, TargetRev, TypeAbilities, TypeName, sha256_hex,
 };
 use formwork_planner::{GroupReads, QuestionKey, data_id};
 use formwork_plugin::{
@@ -255,9 +255,10 @@ fn slots_of(row: &Row, registry: &Registry) -> BTreeSet<SlotId> {
     };
     let objects = row.current.iter().chain(&row.deposed).filter(may_have);
     // A plugin may save its state during a create, before the row has an object.
-    let running = row.intent.iter().filter(|intent| {
-        registry.abilities(&intent.type_name).is_none_or(|abilities| abilities.keeps_private())
-    });
+    let running = row
+        .intent
+        .iter()
+        .filter(|intent| registry.abilities(&intent.type_name).is_none_or(TypeAbilities::keeps_private));
     let running = running.filter_map(|intent| Some(slot_of(&intent.type_name, intent.native_id.as_ref()?)));
     objects.map(|object| slot_of(&object.type_name, &object.native_id)).chain(running).collect()
 }
