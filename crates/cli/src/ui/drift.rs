@@ -13,12 +13,29 @@ use formwork_core_model::mask;
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// The maximum width of a value that is shown on one line with its counterpart.
 const VALUE_WIDTH: usize = 60;
 /// Lists with more elements than this are compared as sequences, not index by index.
 const MAX_INDEXED_ELEMENTS: usize = 20;
+
+/// The ways to end drift, by the kind of source. Those of several kinds are shown sorted.
+const IN_FORMA: &[&str] = &[
+    "declare it: `formwork drift --absorb` writes the live value into the forma",
+    "ignore it:  list the property in the resource's `ignoreChanges`",
+    "reset it:   apply with `--force=LABEL`, which accepts a value that it cannot reset",
+];
+const IN_TEMPLATE: &[&str] = &[
+    "declare it: `formwork drift --absorb --stack NAME --file TEMPLATE` writes it into a template",
+    "ignore it:  in a template, list the property in `ignore_changes`",
+    "reset it:   in a template, declare the earlier value, and apply with `--force=LABEL`",
+];
+const IN_MODULE: &[&str] = &[
+    "declare it: in a module or a root, change its inputs or its code",
+    "reset it:   in a module or a root, `--force=LABEL/ADDRESS` resets what its code sets, and accepts the rest",
+];
 
 /// How changed values are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +48,29 @@ pub(crate) enum Values {
 
 /// Prints a report. `apply` is the command that applies the checked source, if one was given.
 pub(crate) fn print(found: &DriftReport, values: Values, apply: Option<&str>) {
-    super::write(format_args!("{}", render(found, values, apply, Styles::new())));
+    super::write(format_args!("{}{}", render(found, values, apply, Styles::new()), endings(found)));
+}
+
+/// The ways to end the drift of a report; empty if it has none.
+fn endings(found: &DriftReport) -> String {
+    let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
+    let mut ways: BTreeSet<&str> = BTreeSet::new();
+    for stack in stacks {
+        for resource in stack.resources.iter().filter(|resource| resource.status != "unreadable") {
+            ways.extend(if resource.resource_type == formwork_model::MODULE_TYPE {
+                IN_MODULE
+            } else if stack.formation_id.is_some() {
+                IN_TEMPLATE
+            } else {
+                IN_FORMA
+            });
+        }
+    }
+    let mut text = String::from(if ways.is_empty() { "" } else { "\nTo end the drift:\n" });
+    for way in ways {
+        let _ = writeln!(text, "  {}", super::hint::with_profile(way));
+    }
+    text
 }
 
 /// A report on a project, or on one stack or formation.
@@ -413,6 +452,21 @@ mod tests {
               changed after 2027-01-02T03:04:05.678Z
               login  true → false
         ");
+    }
+
+    #[test]
+    fn the_ways_to_end_drift_suit_its_source() {
+        let report = |resource_type: &str, status: &str| {
+            let resource = json!({"logical_id": "a", "resource_type": resource_type, "physical_resource_id": "1", "status": status});
+            let found = json!({ "drifted": true, "resources": [resource] });
+            endings(&formwork_api::view::decode(&found).expect("a report"))
+        };
+        insta::assert_snapshot!(report(formwork_model::MODULE_TYPE, "changed"), @r"
+        To end the drift:
+          declare it: in a module or a root, change its inputs or its code
+          reset it:   in a module or a root, `--force=LABEL/ADDRESS` resets what its code sets, and accepts the rest
+        ");
+        assert_eq!(report("t", "unreadable"), "");
     }
 
     #[test]

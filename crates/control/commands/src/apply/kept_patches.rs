@@ -1,10 +1,10 @@
 //! Plans as if the source had the patches that an apply leaves in place. They keep their marks, and so stay drift.
 
-use crate::planning::forced::by_names;
+use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
-    Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path, ResourceDesired,
-    Segment, Step, Stored, amend, mask,
+    Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path,
+    Segment, Stored, amend, mask,
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -69,7 +69,7 @@ fn keep_omitted(
     desired: &mut Desired,
 ) -> Option<Diagnostic> {
     let object = missing.row.current.as_ref()?;
-    let resource = declaration(missing.step, desired)?;
+    let resource = declaration(desired, &key_of(missing.step))?;
     let mut members: IndexMap<_, _> = resource.properties.members()?.into_iter().collect();
     let live = match seen {
         Some(Observation::Present { properties, .. }) => Some(observed_as_declared(object, properties)),
@@ -106,14 +106,9 @@ fn keep_omitted(
     Some(Diagnostic::warning(ErrorCode::DriftedDiagnostic, resource.path.clone(), message).hint(hint))
 }
 
-fn declaration<'d>(step: &Step, desired: &'d mut Desired) -> Option<&'d mut ResourceDesired> {
-    let stack = desired.stacks.iter_mut().find(|stack| stack.id == step.stack)?;
-    stack.resources.iter_mut().find(|own| own.label == step.label && own.type_name == step.type_name)
-}
-
 /// Gives a resource's declaration its patches; `None` if it cannot have all of them.
 fn declare(missing: &MissingPatch<'_>, desired: &mut Desired) -> Option<()> {
-    let resource = declaration(missing.step, desired)?;
+    let resource = declaration(desired, &key_of(missing.step))?;
     let mut properties = resource.properties.clone();
     for edit in &missing.edits {
         if edit.conflict || edit.amendments.iter().any(|amendment| amendment.op == Amend::Replace(mask())) {

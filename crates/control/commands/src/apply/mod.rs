@@ -18,6 +18,7 @@ mod patch_references;
 mod pending_rotations;
 mod phases;
 mod plan;
+mod resets;
 mod safeguards;
 pub(crate) mod snapshot;
 mod stack_alias;

@@ -4,7 +4,7 @@ use super::adoption::Adopter;
 use super::emptying::{add_emptied, emptied_stacks, left_by_apply};
 use super::patch::PatchCompleter;
 use super::stack_alias::{self, StackRename, add_renames, follow_renames, stack_renames};
-use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks};
+use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks, resets};
 use crate::formae::Formae;
 use crate::planning::api_versions::check_api_versions;
 use crate::planning::checks::CommandChecks;
@@ -322,6 +322,10 @@ impl ApplyPlanner {
         if whole.mode == Mode::Reconcile && !whole.options.force {
             let keeping = kept_patches::keep(&self.planner, caller, &whole.forma, &mut input);
             findings.warnings.extend(Box::pin(keeping).await);
+        }
+        if whole.mode == Mode::Reconcile {
+            let ending = resets::end_forced_drift(&self.planner, caller, &whole.forma, &mut input);
+            findings.warnings.extend(Box::pin(ending).await?);
         }
         let mut open = self.planner.begin_plan(caller, input, plan_options(whole, &request.forma)).await?;
         let first =

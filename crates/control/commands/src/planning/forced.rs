@@ -4,7 +4,7 @@ use super::only::as_in_terraform;
 use super::options::PlanOptions;
 use crate::records::address::{Address, find, is_named, split};
 use formwork_core_model::group::is_group;
-use formwork_core_model::{Action, Desired, Mode, Path, Plan, is_target_stack};
+use formwork_core_model::{Action, Desired, Mode, Path, Plan, ResourceDesired, is_target_stack};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
@@ -40,6 +40,15 @@ pub(crate) fn named_paths(desired: &Desired, names: &[String]) -> BTreeSet<Path>
         }
     }
     paths
+}
+
+/// The declaration of a resource, for a change to it.
+pub(crate) fn declaration<'d>(
+    desired: &'d mut Desired,
+    (stack, type_name, label): &ResourceKey,
+) -> Option<&'d mut ResourceDesired> {
+    let stack = desired.stacks.iter_mut().find(|own| own.id == *stack)?;
+    stack.resources.iter_mut().find(|own| own.label == *label && own.type_name == *type_name)
 }
 
 /// The consent that the names of `--force` and `--replace` give.

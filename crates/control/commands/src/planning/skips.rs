@@ -151,6 +151,7 @@ impl FormaPlanner {
                 let Some(row) = at.map(|at| &input.rows[at]) else { continue };
                 // The differences after an unfinished call may be Formwork's own, and an import needs the read.
                 let may_keep = !forced.contains(&resource.path)
+                    && resource.handling.recorded.is_none()
                     // A root can have changes without an edit, which only its plan shows.
                     && !is_root(&resource.type_name, &resource.properties)
                     && row.intent.is_none()

@@ -61,6 +61,7 @@ mod stack_order;
 mod state;
 mod target_headers;
 mod two_clouds;
+mod undeclared_drift;
 mod unread;
 mod unused_targets;
 mod upstream;

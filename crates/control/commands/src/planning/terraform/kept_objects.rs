@@ -3,14 +3,14 @@
 //! The program then leaves out their dependents too. If one of those has been edited, nothing is kept and the drift stops the
 //! plan.
 
-use crate::planning::forced::by_names;
+use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
     Action, Desired, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf,
-    ResourceDesired, Segment, Step, same,
+    Segment, Step, same,
 };
 use formwork_deploy::assess::overwrite::overwrites_in_group;
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -81,7 +81,7 @@ impl FormaPlanner {
             return None;
         }
 
-        let call = declaration(&mut input.desired, step)?;
+        let call = declaration(&mut input.desired, &key_of(step))?;
         let (path, requested) = (call.path.clone(), call.handling.requested.clone());
         Arc::make_mut(call.handling.requested.get_or_insert_default()).exclude.extend(kept.iter().cloned());
         // A root's step must be compared with what its own run reads.
@@ -101,7 +101,7 @@ impl FormaPlanner {
         let Some(left_out) = left_out.filter(|all| !all.iter().copied().any(is_edited)) else {
             input.provider_plan_cache.take_deferred(&[row.id.clone()].into(), &[]);
             input.observed.insert(row.id, seen);
-            declaration(&mut input.desired, step)?.handling.requested = requested;
+            declaration(&mut input.desired, &key_of(step))?.handling.requested = requested;
             return None;
         };
         let place = input.desired.source_map.place(&path);
@@ -139,11 +139,6 @@ fn changed_outputs(step: &Step) -> BTreeSet<String> {
     };
     let Patch::Final(changes) = &step.patch else { return BTreeSet::new() };
     changes.iter().filter_map(name).collect()
-}
-
-fn declaration<'d>(desired: &'d mut Desired, step: &Step) -> Option<&'d mut ResourceDesired> {
-    let stack = desired.stacks.iter_mut().find(|stack| stack.id == step.stack)?;
-    stack.resources.iter_mut().find(|call| call.type_name == step.type_name && call.label == step.label)
 }
 
 /// The objects that a plan changes in the call of another plan's step.

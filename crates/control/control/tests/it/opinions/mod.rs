@@ -1,5 +1,6 @@
 //! Types whose provider takes part in planning: opinions, private bytes, data sources, dry runs and receipts.
 
+mod accepted;
 mod content;
 mod export;
 mod lookups;
