@@ -94,6 +94,7 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
         Some(_) => "the live value is:",
         None if change.is_addition() => "add it by hand",
         None if refusal.obstacle == Obstacle::Mixed => "no declaration matches that",
+        None if refusal.obstacle == Obstacle::PartlyManaged => "declaring the list would declare them twice",
         None if refusal.obstacle == Obstacle::OfCheckout => "keep it only if you edited it",
         None if stays
             || matches!(refusal.obstacle, Obstacle::Secret | Obstacle::InModule | Obstacle::Unread) =>

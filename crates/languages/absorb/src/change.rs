@@ -133,6 +133,9 @@ impl<'d> Change<'d> {
             return Some(match (has_mask(declared), has_unknown(declared)) {
                 (true, _) => Obstacle::Secret,
                 (false, true) => Obstacle::Reference,
+                (false, false) if declared.is_null() => {
+                    self.file_obstacle().unwrap_or(Obstacle::PartlyManaged)
+                }
                 (false, false) => self.file_obstacle().unwrap_or(Obstacle::Mixed),
             });
         }

@@ -43,6 +43,9 @@ pub enum Obstacle {
     /// The object applies to several others, of which only some were changed.
     #[error("it was changed only for some of the objects that it applies to")]
     Mixed,
+    /// It is a list that the source omits, and some of whose elements are resources.
+    #[error("other resources manage some of its elements")]
+    PartlyManaged,
     /// It is another resource's value.
     #[error("its value refers to another resource")]
     Reference,

@@ -109,7 +109,10 @@ pub fn absorb_changes<'d>(
     search.try_overrides(&overrides);
     let outcome = |(index, &change): (usize, &Change<'d>)| {
         let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
-            fragment: if matches!(obstacle, Obstacle::Secret | Obstacle::Mixed | Obstacle::OfCheckout) {
+            fragment: if matches!(
+                obstacle,
+                Obstacle::Secret | Obstacle::Mixed | Obstacle::PartlyManaged | Obstacle::OfCheckout
+            ) {
                 None
             } else {
                 source.fragment(change)

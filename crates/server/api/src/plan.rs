@@ -40,7 +40,7 @@ pub struct PlanChange {
     /// The properties compared; absent on a delete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diff: Option<PlanDiff>,
-    /// A drifted resource that would be overwritten. Its `status` is `gone`, or `changed` with `properties`: each has a
+    /// The drift that the declaration lacks. Its `status` is `gone`, or `changed` with `properties`: each has a
     /// `name`, whether the declaration changed too (`conflict`), and the `amendments` (`op`, `path`, `value`) that turn
     /// `diff.desired` into the live value.
     #[serde(default, skip_serializing_if = "Option::is_none")]

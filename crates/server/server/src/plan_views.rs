@@ -24,6 +24,8 @@ pub(crate) fn formation(planned: control::PlannedForma) -> Json {
 /// The plan of a formation, as the response to a command on a forma with this one stack.
 pub(crate) fn formation_as_stack(mut planned: control::PlannedForma, stack: &str) -> Json {
     for change in &mut planned.changes {
+        // A client stops for all drift in this answer.
+        change.drift.take_if(|_| change.details.leaves_drift);
         change.details.overwrites_drift |= change.drift.is_some();
     }
     for setting in &mut planned.settings {

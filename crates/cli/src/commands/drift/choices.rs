@@ -63,6 +63,7 @@ impl<'a> Choices<'a> {
             Obstacle::OfCheckout => format!("copy its content into the code, or run `{leave}`"),
             Obstacle::Mixed | Obstacle::InModule => format!("run `{leave}`"),
             _ if change.property.is_none() => format!("run `{leave}`"),
+            Obstacle::PartlyManaged => format!("import the new element as a resource, or {ignore}"),
             Obstacle::OtherStacks(_) => format!("make the value a variable, or {ignore}"),
             Obstacle::File => format!("change that file, or {ignore}"),
             Obstacle::Shared(_) => format!("give it a value of its own, or {ignore}"),
@@ -71,6 +72,9 @@ impl<'a> Choices<'a> {
         let others = if self.left.len() > 1 { &keeping } else { "" };
         let mut lines =
             vec![format!("to keep it, {keep}"), format!("to undo it, run `{apply} --force={own}{others}`")];
+        if refusal.obstacle == Obstacle::InModule {
+            lines.push("that accepts a value which the module does not set".to_owned());
+        }
         if refusal.obstacle == Obstacle::Secret
             && !is_of_secret(*change)
             && let Some((_, changed)) = self.secrets.iter().find(|(stack, _)| *stack == change.resource.stack)

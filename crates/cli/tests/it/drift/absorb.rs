@@ -131,3 +131,20 @@ fn a_set_that_was_absorbed_in_another_order_is_not_in_the_way_of_an_update() {
     world.apply("main.pkl", &[]).ok();
     assert_eq!(world.value("a", "one", "tier"), "gold");
 }
+
+#[test]
+fn a_value_that_the_source_omits_is_reset_by_name_or_absorbed() {
+    let world = applied(TAGGED);
+    let default = world.value("a", "one", "tier");
+    edit(&world, "one", &json!({ "tier": "gold" }));
+    world.apply("main.pkl", &["--force"]).ok();
+    world.home.run(&["drift", "--detailed-exitcode"]).exits(10);
+    world.apply("main.pkl", &["--force=one"]).ok();
+    assert_eq!(world.value("a", "one", "tier"), default);
+
+    edit(&world, "one", &json!({ "tier": "gold" }));
+    world.home.run(&["drift", "--absorb", "--yes"]).ok();
+    assert!(read(&world, "main.pkl").contains("tier = \"gold\""));
+    world.apply("main.pkl", &[]).ok();
+    world.home.run(&["drift", "--detailed-exitcode"]).ok();
+}

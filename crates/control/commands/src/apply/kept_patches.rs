@@ -3,8 +3,8 @@
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
-    Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path,
-    Segment, Stored, amend, mask,
+    Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path, Segment, Stored, amend,
+    mask,
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
 use formwork_deploy::authorise::AuthorisedCaller;

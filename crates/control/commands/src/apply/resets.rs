@@ -5,12 +5,11 @@
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Expr, Observation, Patch, Path, Plan, Row, Step,
-    with_value,
+    Action, Desired, Diagnostic, ErrorCode, Expr, Patch, Path, Plan, Row, Step, with_value,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::patches::patches_of;
-use formwork_deploy::observe::drift::undeclared_drift;
+use formwork_deploy::observe::drift_check::undeclared_by_row;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_forma_model::Forma;
 use formwork_planner::UndeclaredChange;
@@ -35,23 +34,32 @@ pub(super) async fn end_forced_drift(
     let Ok(consent) = by_names(&forma.resources, &trial.plan, &forma.selection.force, &[]) else {
         return Ok(warnings);
     };
+    let mut undeclared =
+        undeclared_by_row(&planner.services, &trial.plan.project, &input.rows, &input.observed).await?;
     for key in consent.forced.iter().chain(consent.forced_objects.keys()) {
         let steps = steps_of(&trial.plan, key);
         let Some(row) = kept_row(&steps, &input.rows).cloned() else { continue };
-        let Some(Observation::Present { properties, .. }) = input.observed.get(&row.id) else { continue };
         let is_group = trial.plan.is_group(&row.type_name);
-        let mut changes = undeclared_drift(&planner.services, &row, properties, &input.rows);
+        let mut changes = undeclared.remove(&row.id).unwrap_or_default();
         changes.retain(|change| consent.forced.contains(key) || consent.forces_object(key, &change.path));
         changes.retain(|change| !changed_paths(&steps).any(|path| change.path.contains(path)));
         for change in changes {
             let Some(resource) = declaration(&mut input.desired, key) else { continue };
             let is_declared = resource.properties.at(&change.path).is_some();
+            let was_declared =
+                row.current.as_ref().is_some_and(|object| object.sent.at(&change.path).is_some());
             let path = resource.path.clone();
-            if is_declared || !is_group && reset(planner, caller, key, &change, input).await? {
+            // A value that the source begins to declare needs nothing more.
+            if is_declared && !was_declared {
                 continue;
             }
-            let message =
-                format!("`{}.{}` cannot be reset, so `--force` accepts its live value", row.label, change.path);
+            if !is_declared && !is_group && reset(planner, caller, key, &change, input).await? {
+                continue;
+            }
+            let message = format!(
+                "`{}.{}` cannot be reset, so `--force` accepts its live value",
+                row.label, change.path
+            );
             let place = input.desired.source_map.place(&path);
             let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, path, message).at(place);
             warnings.push(warning.hint("to change it, declare the value that it should have"));

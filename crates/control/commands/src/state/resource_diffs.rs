@@ -7,6 +7,7 @@ use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
     RowId, RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
 };
+use formwork_deploy::assess::overwrite::undeclared::add_edits;
 use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
@@ -265,7 +266,12 @@ impl Comparison<'_> {
         let is_tainted = row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted);
         let replaced_by = if is_tainted { Vec::new() } else { replaced_by };
         let (declared, drift) = match self.without_provider(step, row, &self.input.observed) {
-            Some(found) => found,
+            Some((declared, mut drift)) => {
+                if let Some(Unabsorbed::Changed(undeclared)) = change.drift {
+                    add_edits(&mut drift, undeclared);
+                }
+                (declared, drift)
+            }
             None => (change.diff.map(|diff| diff.desired).unwrap_or_default(), change.drift),
         };
         (drift.is_some() || !replaced_by.is_empty()).then(|| ResourceDiff {

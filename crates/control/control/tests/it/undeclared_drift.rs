@@ -73,7 +73,12 @@ async fn a_bare_force_and_a_policy_leave_it() {
     declared["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 1 }]);
     let world = drifted(declared.clone(), "zone", json!("east"), json!("west")).await;
     let options = RequestOptions { force: true, ..RequestOptions::default() };
-    world.control.formae.apply(&world.admin, ApplyForma { options, ..world.request(declared) }).await.unwrap();
+    world
+        .control
+        .formae
+        .apply(&world.admin, ApplyForma { options, ..world.request(declared) })
+        .await
+        .unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;
     world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;

@@ -1,17 +1,20 @@
-//! Makes the drift in a plan's changes agree with the drift that the plan would overwrite.
+//! Gives a plan's changes the drift that the plan would overwrite, and that of the values which their source omits.
 //!
-//! Clients absorb the former, so it must have neither differences that are nobody's change nor secrets.
+//! Clients absorb it, so it must have neither differences that are nobody's change nor secrets.
 
 use super::Assessor;
 use super::overwrite::patches::{kept_in, missing_in};
+use super::overwrite::undeclared::{add_edits, edits};
 use super::overwrite::{Overwrite, find_overwrites};
 use crate::authorise::AuthorisedCaller;
 use crate::describe::changes::{PlanChange, changes};
 use crate::observe::drift::{DriftChange, DriftFound};
+use crate::observe::drift_check::undeclared_by_row;
 use crate::observe::pasted::{SecretSources, has_ignored_text, has_new_text};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Amend, Amendment, DriftedProperty, OperationKind, Path, Row, Segment, Step, Unabsorbed,
+    Action, Amend, Amendment, DriftedProperty, Observation, OperationKind, Path, Row, Segment, Step,
+    Unabsorbed,
 };
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
@@ -52,7 +55,7 @@ impl Assessor {
         Ok(())
     }
 
-    /// One change for each resource, with the drift that it would overwrite.
+    /// One change for each resource, with the drift that its declaration lacks.
     ///
     /// # Errors
     /// The store fails.
@@ -71,6 +74,7 @@ impl Assessor {
             let row = change.details.steps.iter().find_map(|id| prepared.plan.step(*id)?.row.existing());
             let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
                 change.drift = None;
+                change.details.leaves_drift = true;
                 if change.physical_resource_id.as_ref().is_some_and(|id| edited.contains(id.as_str())) {
                     conceal_change(&prepared.stack_secrets.index, change);
                 }
@@ -98,7 +102,37 @@ impl Assessor {
                 }
             }
         }
+        self.add_undeclared(prepared, &mut changes).await?;
         Ok(changes)
+    }
+
+    /// Adds the drift of undeclared values to the changes of the resources that stay.
+    async fn add_undeclared(
+        &self,
+        prepared: &PreparedPlan,
+        changes: &mut [PlanChange],
+    ) -> Result<(), ControlError> {
+        let PreparedPlan { plan, rows, observed, .. } = prepared;
+        let undeclared = undeclared_by_row(&self.services, &plan.project, rows, observed).await?;
+        for row in rows {
+            let (Some(found), Some(Observation::Present { properties, .. })) =
+                (undeclared.get(&row.id), observed.get(&row.id))
+            else {
+                continue;
+            };
+            let declaring = plan.steps.iter().filter(|step| {
+                step.row.existing() == Some(&row.id)
+                    && matches!(step.action, Action::NoOp | Action::Record | Action::Update | Action::Replace)
+            });
+            // A record of settings may come before the step that has the properties.
+            let Some(step) = declaring.min_by_key(|step| step.after.is_none()) else { continue };
+            let Some(change) = changes.iter_mut().rfind(|change| shows(change, step)) else { continue };
+            add_edits(&mut change.drift, edits(&self.services, step, row, properties, found, rows));
+            if let Some(drift) = &mut change.drift {
+                prepared.stack_secrets.index.mask_amendments(drift);
+            }
+        }
+        Ok(())
     }
 }
 

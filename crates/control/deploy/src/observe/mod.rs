@@ -3,7 +3,7 @@
 mod admission;
 pub(crate) mod credentials;
 pub mod drift;
-mod drift_check;
+pub mod drift_check;
 pub mod lookups;
 pub mod pasted;
 pub(crate) mod place_reads;

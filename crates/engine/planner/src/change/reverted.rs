@@ -5,6 +5,7 @@
 
 use super::declared::{is_empty, observed_as_declared, without_ignored};
 use super::drift::drift;
+use super::kept::keeps_changes;
 use super::rule::is_private;
 use super::undeclared::UndeclaredChange;
 use formwork_core_model::group::inner_path;
@@ -91,6 +92,22 @@ impl<'a> UndeclaredChanges<'a> {
             None => Amend::Remove,
         };
         Amendment { path: at, op }
+    }
+}
+
+impl UndeclaredChange {
+    /// The live value as a source would declare it.
+    pub fn declarable(&self) -> Json {
+        without(&self.is, is_blank)
+    }
+
+    /// Whether a value that is declared at its path has the change.
+    pub fn is_kept_by(&self, declared: &Planned) -> bool {
+        keeps_changes(
+            &without(&self.was, is_blank),
+            &self.declarable(),
+            &without(&declared.masked(), is_blank),
+        )
     }
 }
 

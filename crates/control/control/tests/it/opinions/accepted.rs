@@ -13,7 +13,8 @@ async fn drift_that_a_group_would_not_undo_is_accepted_by_its_address() {
     for (name, stays) in [("call/test_thing.other", true), ("call/test_thing.this", false)] {
         let mut forcing = forma(&declared);
         forcing["Selection"] = json!({ "Force": [name] });
-        let request = World::reconciling(formwork_forma_model::wire::from_json(forcing, &scene.project).unwrap());
+        let request =
+            World::reconciling(formwork_forma_model::wire::from_json(forcing, &scene.project).unwrap());
         if let Some(operation) = scene.control.formae.apply(&scene.admin, request).await.unwrap().operation {
             scene.control.operations.wait(&operation).await.unwrap();
         }

@@ -6,14 +6,16 @@
 mod attempts;
 pub mod lost;
 pub mod patches;
+pub mod undeclared;
 
 use crate::observe::drift::computed::content_drift;
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
-use crate::observe::drift::undeclared::reverted_drift;
+use crate::observe::drift::undeclared::{reverted_drift, shown_changes};
 use crate::observe::drift::{
     DriftChange, DriftFound, ResourceDrift, describe_drift, drift_with, unabsorbed_drift, undeclared_drift,
     without_changes_ignored_by, without_shared_values,
 };
+use crate::observe::drift_check::undeclared_by_row;
 use crate::observe::remains;
 use crate::prepare::PreparedPlan;
 use crate::shared::steps::{ResourceKey, key_of};
@@ -70,6 +72,11 @@ pub(crate) async fn find_overwrites(
             effects.remove(row);
         }
     }
+    let mut undeclared = BTreeMap::new();
+    if !effects.is_empty() {
+        undeclared =
+            undeclared_by_row(services, &prepared.plan.project, &prepared.rows, &prepared.observed).await?;
+    }
     let mut found = Vec::new();
     for row in &prepared.rows {
         let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
@@ -77,7 +84,8 @@ pub(crate) async fn find_overwrites(
         };
         // Values that other resources of the stack have put in the object are not drift.
         let row = &*without_shared_values(services, row, seen, &prepared.rows);
-        if let Some(mut overwrite) = row_overwrite(services, row, seen, steps, &attempts)
+        let changes = undeclared.remove(&row.id).unwrap_or_default();
+        if let Some(mut overwrite) = row_overwrite(services, row, seen, steps, &attempts, &changes)
             && narrow_by_marks(services, &mut overwrite, row, steps, prepared)
         {
             prepared.stack_secrets.conceal_drift(&mut overwrite.drift);
@@ -98,8 +106,8 @@ pub fn overwrites_in_group(
     row: &Row,
     seen: &Observation,
 ) -> Vec<DriftChange> {
-    let found =
-        row_overwrite(services, row, seen, &[step], &Attempts::new()).map(|overwrite| overwrite.drift.found);
+    let found = row_overwrite(services, row, seen, &[step], &Attempts::new(), &[])
+        .map(|overwrite| overwrite.drift.found);
     let (Some(DriftFound::Changed(mut changes)), Observation::Present { properties, .. }) = (found, seen)
     else {
         return Vec::new();
@@ -108,13 +116,14 @@ pub fn overwrites_in_group(
     changes
 }
 
-/// The part of an object's drift that these steps overwrite, if any.
+/// The part of an object's drift that these steps overwrite, if any. `omitted` is the drift of its undeclared values.
 fn row_overwrite(
     services: &Services,
     row: &Row,
     seen: &Observation,
     steps: &[&Step],
     attempts: &Attempts,
+    omitted: &[UndeclaredChange],
 ) -> Option<Overwrite> {
     // The other steps of a replacement only make room for it.
     let replacing = steps.iter().position(|step| step.action == Action::Replace);
@@ -126,13 +135,14 @@ fn row_overwrite(
         }),
         _ => Vec::new(),
     };
+    let lost = lost_values(services, row, seen, first, omitted);
     // Changes that the resource ignores are not drift.
     let seen = &*without_changes_ignored_by(services, first, row, seen);
     let undeclared: Vec<_> =
         reverted_drift(services, first, row, seen).into_iter().map(|property| property.name).collect();
     let mut drift = match drift_with(services, row, seen, removed_values(services, row, seen, &undeclared)) {
         Some(drift) => drift,
-        None if contents.is_empty() => return None,
+        None if contents.is_empty() && lost.is_empty() => return None,
         None => describe_drift(services, row, DriftFound::Changed(Vec::new()))?,
     };
     let mut is_undeclared = false;
@@ -163,8 +173,8 @@ fn row_overwrite(
             };
             changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
             is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
-            changes.retain(|change| contents.iter().all(|content| content.path != change.path));
-            changes.extend(contents);
+            changes.retain(|change| contents.iter().chain(&lost).all(|other| other.path != change.path));
+            changes.extend(contents.into_iter().chain(lost));
             if changes.is_empty() {
                 return None;
             }
@@ -180,6 +190,29 @@ fn row_overwrite(
         mixed_parts: Vec::new(),
         may_be_stale: false,
     })
+}
+
+/// The changes of undeclared values that a step loses.
+fn lost_values(
+    services: &Services,
+    row: &Row,
+    seen: &Observation,
+    step: &Step,
+    changes: &[UndeclaredChange],
+) -> Vec<DriftChange> {
+    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+        return Vec::new();
+    };
+    let is_group = services.catalog.is_group(&object.type_name);
+    let unignored = undeclared::unignored(services, step, properties, changes).into_iter();
+    let lost = unignored.filter(|change| {
+        if is_group {
+            undeclared::is_deleted_by(step, change)
+        } else {
+            undeclared::is_lost_by(step, &object.sent, change)
+        }
+    });
+    shown_changes(services, object, properties, lost.cloned().collect())
 }
 
 /// The undeclared changes that a plan may undo: those of the `reverted` properties, and the values that have appeared in unset

@@ -60,6 +60,8 @@ pub struct ChangeDetails {
     pub inner_changes: Vec<InnerChange>,
     /// Whether it overwrites drift that the plan of a forma reports.
     pub overwrites_drift: bool,
+    /// Whether it leaves all drift that its resource may have.
+    pub leaves_drift: bool,
     /// Whether it is made only if an unknown value turns out to differ, or another replacement affects its object.
     pub is_conditional: bool,
     /// The resources whose ids the property `depends_on` has.
@@ -106,6 +108,7 @@ impl ChangeDetails {
             warnings: inner::warning(plan, step).into_iter().chain(skipped_hooks).collect(),
             inner_changes: inner::changes(plan, step, row, observed),
             overwrites_drift: false,
+            leaves_drift: false,
             is_conditional: matches!(step.when, Condition::RefChanged(_) | Condition::Lost),
             depends_on: Vec::new(),
             also_deletes: Vec::new(),

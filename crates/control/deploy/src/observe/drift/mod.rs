@@ -165,7 +165,7 @@ pub fn without_shared_values<'r>(
 }
 
 /// The changes that a step ignores, by itself or through its provider.
-fn ignored_by(services: &Services, step: &Step) -> Option<IgnoredChanges> {
+pub(crate) fn ignored_by(services: &Services, step: &Step) -> Option<IgnoredChanges> {
     IgnoredChanges::from_metadata(&step.metadata).or_else(|| {
         let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
         let rules = services.catalog.get(&step.type_name)?;

@@ -82,7 +82,7 @@ pub(super) fn with_rules(
 }
 
 /// The changes as users see them. The checksum of a secret is masked, since it would let anyone test a guess.
-pub(super) fn shown_changes(
+pub(crate) fn shown_changes(
     services: &Services,
     object: &Object,
     live: &Stored,
