@@ -1,7 +1,7 @@
 //! Drift that a comparison of the declared fields cannot find, or would find wrongly.
 
 use super::drift::is_stored;
-use super::{Project, assert_shows};
+use super::{Project, assert_shows, deployment};
 use crate::common::{finish, wait_for};
 use serde_json::{Value, json};
 
@@ -75,6 +75,30 @@ fn a_job_that_its_ttl_removed_runs_again_only_when_it_changes() {
     assert_eq!(project.get("job/a"), Value::Null);
     import(2);
     assert_shows(&run("Failed", "Failed").exits(1), &["1 to replace", "BackoffLimitExceeded"]);
+}
+
+#[test]
+fn an_addition_to_a_container_stops_no_apply_and_can_be_absorbed_or_ignored() {
+    let Some(project) = Project::new(34) else { return };
+    let declare = |options: &str, variables: &str| {
+        let container =
+            format!(r#"image = "web:1"; env {{ new {{ name = "A"; value = "1" }}; {variables} }}"#);
+        project.declare(&deployment(options, "replicas = 0", &container));
+        project.apply().ok();
+    };
+    declare("", "");
+    project.kubectl("set env deployment/web DEBUG=1 TRACE=1");
+    project.kubectl("set resources deployment/web --limits=cpu=1,memory=64Mi");
+    project.assert_plans_nothing();
+    declare("", r#"new { name = "B"; value = "2" }"#);
+    assert_shows(&project.run("drift --detailed-exitcode").exits(10), &["DEBUG", "TRACE", "64Mi"]);
+    assert_shows(&project.run("drift --absorb --yes").ok(), &[r#""DEBUG""#, r#""TRACE""#, r#""64Mi""#]);
+    project.apply().ok();
+    project.run("drift --detailed-exitcode").ok();
+
+    declare(r#"ignoreChanges { "spec.minReadySeconds" }"#, "");
+    project.kubectl(r#"patch deployment web -p {"spec":{"minReadySeconds":5}}"#);
+    project.run("drift --detailed-exitcode").ok();
 }
 
 #[test]

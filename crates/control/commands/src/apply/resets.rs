@@ -5,14 +5,14 @@
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Expr, Patch, Path, Plan, Row, Step, with_value,
+    Action, Desired, Diagnostic, ErrorCode, Expr, Observation, Patch, Path, Plan, Row, Step, with_value,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::patches::patches_of;
 use formwork_deploy::observe::drift_check::undeclared_by_row;
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_forma_model::Forma;
-use formwork_planner::UndeclaredChange;
+use formwork_planner::{UndeclaredChange, added_values};
 use formwork_services::error::ControlError;
 
 /// Adjusts the declarations that `--force` names, and returns a warning for each value that it accepts.
@@ -43,14 +43,22 @@ pub(super) async fn end_forced_drift(
         let mut changes = undeclared.remove(&row.id).unwrap_or_default();
         changes.retain(|change| consent.forced.contains(key) || consent.forces_object(key, &change.path));
         changes.retain(|change| !changed_paths(&steps).any(|path| change.path.contains(path)));
+        let added = match input.observed.get(&row.id) {
+            Some(Observation::Present { properties, .. }) => added_values(properties),
+            _ => Vec::new(),
+        };
         for change in changes {
             let Some(resource) = declaration(&mut input.desired, key) else { continue };
-            let is_declared = resource.properties.at(&change.path).is_some();
+            let is_declared = change.value_in(&resource.properties).is_some();
             let was_declared =
-                row.current.as_ref().is_some_and(|object| object.sent.at(&change.path).is_some());
+                row.current.as_ref().is_some_and(|object| change.value_in(&object.sent).is_some());
             let path = resource.path.clone();
             // A value that the source begins to declare needs nothing more.
             if is_declared && !was_declared {
+                continue;
+            }
+            if added.iter().any(|(path, _)| *path == change.path) {
+                resource.handling.recorded.get_or_insert_default().removed.push(change.path);
                 continue;
             }
             if !is_declared && !is_group && reset(planner, caller, key, &change, input).await? {

@@ -10,7 +10,7 @@ use super::rule::is_private;
 use super::undeclared::UndeclaredChange;
 use formwork_core_model::group::inner_path;
 use formwork_core_model::{
-    Amend, Amendment, DriftedProperty, Json, Object, PatchOp, Path, Planned, Schema, Segment, Stored,
+    Amend, Amendment, DriftedProperty, Json, Object, PatchOp, Path, Planned, Schema, Segment, Stored, Tree,
     TypeCapabilities, mask, same,
 };
 use std::sync::Arc;
@@ -96,6 +96,19 @@ impl<'a> UndeclaredChanges<'a> {
 }
 
 impl UndeclaredChange {
+    /// The value that some properties have for it. An added item may be anywhere in their list, and is known by its name.
+    pub fn value_in<L: Clone>(&self, properties: &Tree<L>) -> Option<Tree<L>> {
+        let Some((Segment::Index(_), list)) = self.path.segments().split_last() else {
+            return properties.at(&self.path);
+        };
+        let list = properties.at(&list.iter().cloned().collect())?;
+        let is_counterpart = |item: &Tree<L>| match self.is.get("name") {
+            Some(name) => item.at(&Path::of(["name"])).is_some_and(|own| own.as_plain() == Some(name)),
+            None => item.as_plain() == Some(&self.is),
+        };
+        (0..).map_while(|index| list.child(&Segment::Index(index))).find(is_counterpart)
+    }
+
     /// The live value as a source would declare it.
     pub fn declarable(&self) -> Json {
         without(&self.is, is_blank)

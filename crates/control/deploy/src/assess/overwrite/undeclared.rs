@@ -5,9 +5,10 @@ use crate::observe::drift::ignored_by;
 use crate::observe::drift::undeclared::shown_changes;
 use formwork_core_model::group::{GroupChanges, inner_path};
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Path, Row, Segment, Step, Stored, Unabsorbed, mask,
+    Action, Amend, Amendment, DriftedProperty, Json, Path, Planned, Row, Segment, Step, Stored, Unabsorbed,
+    mask,
 };
-use formwork_planner::{UndeclaredChange, baseline_in};
+use formwork_planner::{UndeclaredChange, added_values, baseline_in, with_values};
 use formwork_services::services::Services;
 
 /// The changes that a step's declaration does not begin to ignore.
@@ -17,6 +18,10 @@ pub(super) fn unignored<'c>(
     live: &Stored,
     changes: &'c [UndeclaredChange],
 ) -> Vec<&'c UndeclaredChange> {
+    if changes.is_empty() {
+        return Vec::new();
+    }
+    let live = &with_values(live, &added_values(live));
     let watched = ignored_by(services, step).map(|ignored| ignored.removed_from(live));
     let is_ignored = |path: &Path| {
         watched.as_ref().is_some_and(|watched| watched.at(path).is_none() && live.at(path).is_some())
@@ -27,13 +32,13 @@ pub(super) fn unignored<'c>(
 /// Whether a step deletes the object with a changed value, or begins to declare another value for it.
 pub(super) fn is_lost_by(step: &Step, sent: &Stored, change: &UndeclaredChange) -> bool {
     let path = &change.path;
-    let declared = step.after.as_ref().and_then(|after| after.at(path));
+    let declared = step.after.as_ref().and_then(|after| change.value_in(after));
     if declared.as_ref().is_some_and(|declared| change.is_kept_by(declared)) {
         return false;
     }
     match step.action {
         Action::Delete { .. } | Action::Replace => true,
-        Action::Update if declared.is_some() && sent.at(path).is_none() => final_patch(step)
+        Action::Update if declared.is_some() && change.value_in(sent).is_none() => final_patch(step)
             .is_none_or(|patch| patch.iter().any(|own| own.path.contains(path) || path.contains(&own.path))),
         _ => false,
     }
@@ -59,6 +64,11 @@ pub(crate) fn edits(
     rows: &[Row],
 ) -> Vec<DriftedProperty> {
     let Some(object) = &row.current else { return Vec::new() };
+    let changes = unignored(services, step, live, changes);
+    if changes.is_empty() {
+        return Vec::new();
+    }
+    let source = step.after.as_ref().map_or_else(|| object.sent.masked(), Planned::masked);
     let is_referred_to = rows.iter().any(|other| other.references.contains(&row.id));
     let edit = |change: &UndeclaredChange| {
         let path = &change.path;
@@ -67,8 +77,8 @@ pub(crate) fn edits(
             return Some(DriftedProperty { name: address.into(), conflict: false, amendments: Vec::new() });
         }
         let Some(Segment::Key(name)) = path.segments().first() else { return None };
-        let declared = step.after.as_ref().map(|after| after.at(path).is_some());
-        let was_declared = object.sent.at(path).is_some();
+        let declared = step.after.as_ref().map(|after| change.value_in(after).is_some());
+        let was_declared = change.value_in(&object.sent).is_some();
         let is_declared = declared.unwrap_or(was_declared);
         let conflict = is_declared && !was_declared;
         if conflict && !is_lost_by(step, &object.sent, change) {
@@ -87,11 +97,33 @@ pub(crate) fn edits(
         let is_shared = has_elements
             && (is_referred_to
                 || baseline_in(&object.echo).at(path).unwrap_or_default().masked() != change.was);
-        let amendments =
-            if is_shared && !is_declared { Vec::new() } else { vec![Amendment { path: path.clone(), op }] };
+        let amendment = match op {
+            Amend::Add(value) if live.at(path).is_none() => addition(&source, &changes, path, value),
+            op => Amendment { path: path.clone(), op },
+        };
+        let amendments = if is_shared && !is_declared { Vec::new() } else { vec![amendment] };
         Some(DriftedProperty { name: name.clone(), conflict, amendments })
     };
-    unignored(services, step, live, changes).into_iter().filter_map(edit).collect()
+    changes.iter().copied().filter_map(edit).collect()
+}
+
+/// The edit that declares an [added value](added_values). It adds the outermost part that the `source` lacks, with all `changes`
+/// inside it, or else appends an item.
+fn addition(source: &Json, changes: &[&UndeclaredChange], path: &Path, value: Json) -> Amendment {
+    let mut at = Path::root();
+    for (position, segment) in path.segments().iter().enumerate() {
+        match at.get(source) {
+            None => break,
+            Some(Json::Array(items)) if position + 1 == path.segments().len() => {
+                return Amendment { path: at.index(items.len()), op: Amend::Add(value) };
+            }
+            Some(_) => at.push(segment.clone()),
+        }
+    }
+    let values: Vec<_> =
+        changes.iter().map(|change| (change.path.clone(), change.is.clone().into())).collect();
+    let whole = with_values(&source.clone().into(), &values).at(&at).map_or(value, |whole| whole.masked());
+    Amendment { path: at, op: Amend::Add(whole) }
 }
 
 /// Adds edits to a resource's drift, except where it has one already.
@@ -104,10 +136,17 @@ pub fn add_edits(drift: &mut Option<Unabsorbed>, edits: Vec<DriftedProperty>) {
             all.push(edit);
             continue;
         };
-        let is_apart = |one: &Path, other: &Path| !one.contains(other) && !other.contains(one);
+        // Several items can be inserted at one index.
+        let is_item = |edit: &Amendment| {
+            matches!((&edit.op, edit.path.segments().last()), (Amend::Add(_), Some(Segment::Index(_))))
+        };
+        let is_apart = |one: &Amendment, other: &Amendment| {
+            !one.path.contains(&other.path) && !other.path.contains(&one.path)
+                || is_item(one) && is_item(other) && one != other
+        };
         // A property without amendments cannot be absorbed.
         edit.amendments.retain(|new| {
-            !known.amendments.is_empty() && known.amendments.iter().all(|old| is_apart(&old.path, &new.path))
+            !known.amendments.is_empty() && known.amendments.iter().all(|old| is_apart(old, new))
         });
         known.amendments.extend(edit.amendments);
     }
