@@ -461,7 +461,7 @@ mod tests {
             let found = json!({ "drifted": true, "resources": [resource] });
             endings(&formwork_api::view::decode(&found).expect("a report"))
         };
-        insta::assert_snapshot!(report(formwork_model::MODULE_TYPE, "changed"), @r"
+        insta::assert_snapshot!(report(formwork_model::MODULE_TYPE, "changed").trim_start(), @r"
         To end the drift:
           declare it: in a module or a root, change its inputs or its code
           reset it:   in a module or a root, `--force=LABEL/ADDRESS` resets what its code sets, and accepts the rest

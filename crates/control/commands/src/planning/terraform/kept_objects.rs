@@ -9,8 +9,8 @@ use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment,
-    Step, same,
+    Action, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step,
+    same,
 };
 use formwork_deploy::assess::overwrite::overwrites_in_group;
 use formwork_deploy::authorise::AuthorisedCaller;
