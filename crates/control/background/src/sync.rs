@@ -447,11 +447,7 @@ impl Syncer {
             let (_, target, _) = &group.key;
             report.reached.insert((target.clone(), reachability));
         }
-        let mut found = self
-            .pipeline
-            .observer
-            .drift_of_rows(sync.caller, sync.project, rows, group.targets, &observed, Share::Spare)
-            .await?;
+        let mut found = self.pipeline.observer.drift_of_rows(sync.project, rows, &observed).await?;
         self.pipeline
             .observer
             .conceal_synced(sync.caller, sync.project, rows, &mut observed, &mut found)

@@ -14,7 +14,6 @@ use formwork_deploy::assess::overwrite::lost::awaiting_repair;
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::read_marks::is_unwritten;
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift};
-use formwork_engine::Share;
 use formwork_forma_model::{Annotations, Forma, stack_id};
 use formwork_planner::{
     KeptDrift, PlanOutput, ResourceKey, RowSkip, SkipReason, Skips, decide_new_labels, dropped_rows,
@@ -168,9 +167,7 @@ impl FormaPlanner {
         }
         let observer = &self.pipeline.observer;
         let project = &input.desired.project;
-        let found = observer
-            .drift_of_rows(caller, project, &rows, &input.rows, &input.observed, Share::Whole)
-            .await?;
+        let found = observer.drift_of_rows(project, &rows, &input.observed).await?;
         let remains = observer
             .remains(caller, &input.desired, &input.relocations, &input.rows, &input.observed)
             .await?;

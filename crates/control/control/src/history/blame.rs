@@ -274,9 +274,7 @@ impl History {
         let rows = std::slice::from_ref(row);
         let observed: BTreeMap<_, Observation> =
             self.pipeline.observer.observe(caller, project, rows, &all).await?;
-        let share = formwork_engine::Share::Whole;
-        let mut found =
-            self.pipeline.observer.drift_of_rows(caller, project, rows, &all, &observed, share).await?;
+        let mut found = self.pipeline.observer.drift_of_rows(project, rows, &observed).await?;
         let shown = found.values_mut().collect();
         let sources = SecretSources::StateAndProviders(caller, &observed);
         self.pipeline.observer.conceal_pasted(caller, project, &row.stack, shown, sources).await?;

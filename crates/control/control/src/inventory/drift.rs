@@ -20,7 +20,6 @@ use formwork_deploy::observe::drift::patches::{add_patches, patches_of};
 use formwork_deploy::observe::drift::{DriftFound, ResourceDrift, describe_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::pipeline::Pipeline;
-use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_identity::Principal;
@@ -283,11 +282,7 @@ impl DriftReports {
             );
             rows.push(row);
         }
-        let mut drift = self
-            .pipeline
-            .observer
-            .drift_of_rows(caller, project, &rows, &all, &observed, Share::Whole)
-            .await?;
+        let mut drift = self.pipeline.observer.drift_of_rows(project, &rows, &observed).await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(caller, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");

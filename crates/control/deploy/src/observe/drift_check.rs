@@ -1,11 +1,9 @@
 //! Finds all the drift of observed rows. Any resource of the project may account for an undeclared change.
 
-use crate::authorise::AuthorisedCaller;
 use crate::observe::Observer;
 use crate::observe::drift::undeclared::unexplained;
 use crate::observe::drift::{ResourceDrift, drift_with};
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId};
-use formwork_engine::Share;
 use formwork_planner::{OwnObjects, UndeclaredChange};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -20,12 +18,9 @@ impl Observer {
     /// If the store cannot be read.
     pub fn drift_of_rows<'a>(
         &'a self,
-        _: &'a AuthorisedCaller,
         project: &'a ProjectId,
         rows: &'a [Row],
-        _: &'a [Row],
         observed: &'a BTreeMap<RowId, Observation>,
-        _: Share,
     ) -> BoxFuture<'a, Result<BTreeMap<RowId, ResourceDrift>, ControlError>> {
         Box::pin(async move {
             let mut undeclared = undeclared_by_row(&self.services, project, rows, observed).await?;

@@ -627,7 +627,7 @@ async fn owned_fingerprints(
     assessment: &Assessment,
     known: &Observations,
 ) -> Result<BTreeMap<StepId, Fingerprint>, ControlError> {
-    let GuardContext { plan, prepared, caller, assessor, .. } = *context;
+    let GuardContext { plan, prepared, assessor, .. } = *context;
     let redirected = redirected_rows(plan, &prepared.rows);
     let effects = plan.steps.iter().filter(|step| step.action.has_effect() && !step.deletes_object());
     let referred: BTreeSet<_> = effects.flat_map(|step| &step.references).collect();
@@ -656,8 +656,7 @@ async fn owned_fingerprints(
     rows.retain(|row| steps[&row.id].action != Action::NoOp);
     // Drift leaves out the values that a provider changes by itself, and those that the declaration ignores.
     let observer = &assessor.observer;
-    let drift =
-        observer.drift_of_rows(caller, &plan.project, &rows, &prepared.rows, &observed, Share::Whole).await?;
+    let drift = observer.drift_of_rows(&plan.project, &rows, &observed).await?;
     let mut fingerprints = BTreeMap::new();
     for (row, seen) in &observed {
         let Some(step) = steps.get(row) else { continue };

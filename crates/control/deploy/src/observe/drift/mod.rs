@@ -79,14 +79,6 @@ impl ResourceDrift {
         Some(drift)
     }
 
-    /// The addresses of a group's objects that differ.
-    pub fn object_addresses(&self) -> Vec<Arc<str>> {
-        let DriftFound::Changed(changes) = &self.found else { return Vec::new() };
-        let addresses = changes.iter().filter_map(|change| inner_path(&change.path));
-        let distinct: std::collections::BTreeSet<&str> = addresses.map(|(address, _)| address).collect();
-        distinct.into_iter().map(Arc::from).collect()
-    }
-
     /// Whether its live values have room for a secret.
     pub fn may_have_secret(&self) -> bool {
         let DriftFound::Changed(changes) = &self.found else { return false };
