@@ -50,7 +50,7 @@ impl From<Error> for RunError {
 }
 
 /// Edits all examples of a module before they are compared, shown or saved.
-pub type EditExamples<'a> = &'a dyn Fn(Vec<&mut Tree>);
+pub type EditExamples<'a> = &'a (dyn Fn(Vec<&mut Tree>) + Sync);
 
 /// One example, rendered as in a file of examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
