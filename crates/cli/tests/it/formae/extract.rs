@@ -268,19 +268,6 @@ forma {
 }
 
 #[test]
-fn an_empty_allow_list_is_not_extracted_since_a_forma_may_not_declare_it() {
-    let world = World::new();
-    world.home.write(
-        "key.yaml",
-        "resources:\n  Key: { type: api_key, properties: { name: ci, policy_ids: [] } }\n",
-    );
-    world.home.run(&["apply", "key.yaml", "--stack", "keys", "--yes"]).ok();
-    world.home.run(&["extract", "out", "--query", "type:api_key"]).ok();
-    let code = read(&world, "out/main.pkl");
-    assert!(code.contains("platform.ApiKey") && !code.contains("policyIds"), "{code}");
-}
-
-#[test]
 fn a_reference_follows_what_was_renamed_since_it_was_sent() {
     let world = World::new();
     let target = world.target("a", "t");

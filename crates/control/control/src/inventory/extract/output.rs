@@ -4,7 +4,6 @@ use super::selection::parent_of;
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
 use formwork_core_model::{Catalog as _, ErrorCode, Expr, Json, Path, ProjectId, TypeName};
 use formwork_forma_model::Schemas;
-use formwork_forma_model::allow_lists::empty_allow_lists;
 use formwork_forma_model::extract::{
     ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, LinkContext,
     ObservedLeaf, PackageShapes, Parents, Report, deletions, note_unread,
@@ -22,18 +21,6 @@ pub(super) struct Renderer {
     pub(super) catalog: Arc<TypeCatalog>,
     pub(super) schemas: Option<Arc<dyn Schemas>>,
     pub(super) writer: Arc<dyn ExtractWriter>,
-}
-
-/// Leaves out the empty lists that a forma may not declare. The resource means the same without them.
-fn omit_empty_allow_lists(resource: &mut FoundResource) {
-    for list in empty_allow_lists(resource.type_name.as_str(), &resource.properties) {
-        // Only a leaf can be dropped from a tree.
-        resource.properties.replace_plain(&list, |_| ObservedLeaf::Secret);
-        let Ok(rest) = resource.properties.try_map::<_, std::convert::Infallible>(&mut |path, leaf| {
-            Ok((*path != list).then(|| formwork_core_model::Tree::Leaf(leaf.clone())))
-        });
-        resource.properties = rest.unwrap_or_default();
-    }
 }
 
 impl Renderer {
@@ -74,7 +61,6 @@ impl Renderer {
         note_unread(&mut input.resources, context.imports, context.hints);
         self.writer.link(&mut input.resources, &packages, &context);
         if self.request.format == ExtractFormat::Pkl {
-            input.resources.iter_mut().for_each(omit_empty_allow_lists);
             return self.pkl(&input, &packages);
         }
         // The other formats are written as one document, from the resources that their types can declare.
