@@ -28,7 +28,7 @@ fn hide_credentials(part: &mut Json) {
         match key.as_str() {
             CONFIG if is_target => replace_credentials(member, &mask()),
             "before" | "after" if is_change => {
-                replace_credentials(member, &json!({ SECRET_PLACEHOLDER: null }))
+                replace_credentials(member, &json!({ SECRET_PLACEHOLDER: null }));
             }
             _ => hide_credentials(member),
         }
