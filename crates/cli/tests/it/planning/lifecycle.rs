@@ -1,4 +1,4 @@
-//! `dependsOn` and `ignoreChanges` of LOCAL and POSTGRES resources, through the binary.
+//! `dependsOn`, `ignoreChanges` and removed properties of LOCAL and POSTGRES resources, through the binary.
 
 use crate::common::{Home, text};
 use crate::plugins::real::targets;
@@ -151,4 +151,18 @@ fn an_update_is_reviewed_with_the_live_values_of_ignored_properties() {
     write("three", &[]);
     let refused = home.run(&["plan", "table.json", "--stack", "tables"]).exits(1).shown();
     assert!(refused.contains("`added` would be dropped"), "{refused}");
+}
+
+#[test]
+fn a_removed_mode_returns_to_the_default_for_the_content() {
+    for (content, default) in [("content", 0o644), ("secretContent", 0o600)] {
+        let home = project();
+        declare(&home, &format!(r#"{content} = "canary"; mode = "0666""#));
+        home.run(&["apply", "--yes"]).ok();
+        declare(&home, &format!(r#"{content} = "canary""#));
+        home.run(&["apply", "--yes"]).ok();
+        let file = fs::metadata(home.path().join("out/second.txt")).expect("there");
+        assert_eq!(file.permissions().mode() & 0o777, default, "{content}");
+        home.run(&["drift", "--detailed-exitcode"]).ok();
+    }
 }
