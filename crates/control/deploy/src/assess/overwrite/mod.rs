@@ -171,7 +171,9 @@ fn row_overwrite(
                 !is_unfinished_patch && is_own_change(row, seen, &change.path)
                     || is_attempted(services, row, seen, &change.path, attempts)
             };
-            changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
+            // The drift of a group already leaves out what its unfinished runs were to change.
+            changes
+                .retain(|change| (is_group || !is_own(change)) && (is_reverted(change) || is_lost(change)));
             is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
             changes.retain(|change| contents.iter().chain(&lost).all(|other| other.path != change.path));
             changes.extend(contents.into_iter().chain(lost));
