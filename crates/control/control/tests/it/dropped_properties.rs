@@ -3,20 +3,14 @@
 use crate::field_hints::{forma, live, patch, set, world};
 use crate::world::World;
 use formwork_control::DiffBasis;
-use formwork_core_model::{Amend, ErrorCode, Json, Unabsorbed, mask};
+use formwork_core_model::{Amend, ErrorCode, Json, OperationErrorCode, Unabsorbed, mask};
 use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
 use serde_json::json;
 
-/// A world whose box was created with these properties, and has an output as real objects do.
 async fn applied(properties: Json) -> World {
     let world = world().await;
-    let mut object = properties.clone();
-    object["name"] = "box".into();
-    object["serial"] = 1.into();
-    world.cloud().objects.insert("box".into(), object);
-    let mut importing = forma(properties);
-    importing["Resources"][0]["ImportId"] = "box".into();
-    world.apply(importing).await.unwrap();
+    world.apply(forma(properties)).await.unwrap();
     world
 }
 
@@ -46,6 +40,25 @@ async fn a_value_that_no_source_has_declared_is_not_reset() {
     world.apply(importing).await.unwrap();
     world.apply(forma(json!({}))).await.unwrap();
     assert_eq!(world.provider.calls(Operation::Update), 0);
+    assert!(!has_drifted(&world).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_import_has_declared_nothing() {
+    let world = world().await;
+    world.cloud().objects.insert("box".into(), json!({ "name": "box", "limit": 7, "zone": "west" }));
+    let mut importing = forma(json!({ "readers": ["ada"] }));
+    importing["Resources"][0]["ImportId"] = "box".into();
+    world.provider.next(
+        Operation::Update,
+        "box",
+        How::Refuse(OperationErrorCode::InvalidRequest, "no".to_owned()),
+    );
+    let failed = world.control.formae.apply(&world.admin, world.request(importing)).await.unwrap();
+    world.control.operations.wait(&failed.operation.unwrap()).await.unwrap();
+
+    world.apply(forma(json!({}))).await.unwrap();
+    assert_eq!(live(&world)["limit"], 7);
     assert!(!has_drifted(&world).await);
 }
 

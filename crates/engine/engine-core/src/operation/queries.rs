@@ -12,8 +12,8 @@ use crate::{
     step_object,
 };
 use formwork_core_model::{
-    Action, ErrorCode, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Plan, Row, Step,
-    StepId, Stored, Timestamp,
+    Action, ErrorCode, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan, Row,
+    Step, StepId, Stored, Timestamp, with_value,
 };
 use formwork_planner::Reread;
 use std::sync::Arc;
@@ -171,6 +171,15 @@ impl Operation {
                 // No member of a co-owned collection is ours before it is declared.
                 if let Some(pinned) = self.progress.pinned(&step.type_name) {
                     object.sent = formwork_planner::without_foreign(&pinned.schema, &seen, &[]).into_owned();
+                    // Nor is a default, or a plan after a failed import would take it for one that the source has dropped.
+                    for (name, property) in &pinned.schema.properties {
+                        if property.hint.has_provider_default
+                            && !property.hint.create_only
+                            && !pinned.abilities.plans
+                        {
+                            object.sent = with_value(&object.sent, &Path::of([name]), None);
+                        }
+                    }
                 }
                 object.observed = Some((seen, now));
                 self.settle(now, key, Outcome::Recorded { object: Some(Box::new(object)) });

@@ -39,13 +39,10 @@ impl ResourcePlanner<'_, '_, '_> {
         if defaults.is_empty() {
             return defaults;
         }
-        // A patch, or an import that was interrupted, counts live values as sent although no source has declared them.
-        let is_from_source =
-            *sent != existing.object.echo && PatchMark::from_metadata(row.declared_metadata()).is_none();
-        if !is_from_source
-            || !may_drop(case)
-            || self.index.stack(case.node.stack).ownership != Ownership::Full
-        {
+        // A patch counts live values as sent although no source has declared them.
+        let is_patched = PatchMark::from_metadata(row.declared_metadata()).is_some();
+        let is_reconciled = self.index.stack(case.node.stack).ownership == Ownership::Full;
+        if is_patched || !is_reconciled || !may_drop(case) {
             return Defaults::new();
         }
         let ignored = case.node.ignored.as_ref().map(|ignored| ignored.paths_in(sent)).unwrap_or_default();
@@ -84,7 +81,9 @@ pub(super) fn record(
         ChangeDecision::NoOp | ChangeDecision::Record => &[][..],
         ChangeDecision::Update { patch } | ChangeDecision::Undetermined { patch, .. } => patch,
     };
-    let keeps_all = existing.ownership != Ownership::Full && !case.node.abilities.plans;
+    let plans = case.node.abilities.plans;
+    let keeps_all =
+        existing.ownership != Ownership::Full && !plans && !has_outputs(case, &existing.object.sent);
     for (name, sent) in View::of(&existing.object.sent).members() {
         let Some(property) = case.schema.property(name) else { continue };
         let within = property.within.as_deref();
@@ -101,7 +100,18 @@ pub(super) fn record(
 /// Whether a declaration is the next version of the one that was sent. An import has no earlier one, and a declaration that
 /// is rebuilt from a row, as in a rollback, brings its own earlier values.
 fn may_drop(case: &DeclaredResource<'_, '_>) -> bool {
-    case.capabilities.read && !case.adopts && Subject::at(&case.resource().path).is_none()
+    // After a failed import, the sent properties of a provider's object are still those of the read.
+    let is_half_imported =
+        case.node.abilities.plans && case.object().is_some_and(|object| object.sent == object.echo);
+    case.capabilities.read
+        && !case.adopts
+        && !is_half_imported
+        && Subject::at(&case.resource().path).is_none()
+}
+
+/// Whether the sent properties include outputs, and so are those that an import has read.
+fn has_outputs(case: &DeclaredResource<'_, '_>, sent: &Stored) -> bool {
+    View::of(sent).members().any(|(name, _)| case.schema.property(name).is_none())
 }
 
 fn member<'p>(properties: &'p DeclaredProperties<'_>, name: &str) -> Option<View<'p, PlannedLeaf>> {
