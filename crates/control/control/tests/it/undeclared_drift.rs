@@ -48,8 +48,14 @@ async fn plan(world: &World, forma: Json) -> PlannedForma {
 #[tokio::test(start_paused = true)]
 async fn an_update_of_another_property_neither_stops_nor_ends_it() {
     let world = moved_west().await;
+    let updated = json!({ "name": "box", "tags": ["new"], "zone": "west" });
+    world.provider.next(Operation::Update, "box", How::Answer(updated.clone()));
     world.apply(forma(json!({ "tags": ["new"] }))).await.unwrap();
-    assert_eq!([live(&world, "tags"), live(&world, "zone")], [json!(["new"]), json!("west")]);
+    let received = world.provider.received();
+    let update = received.iter().rfind(|call| call.operation == Operation::Update).unwrap();
+    assert_eq!(update.patch, json!([{ "op": "add", "path": "/tags", "value": ["new"] }]));
+    // The provider in memory has stored only what it was sent.
+    *world.cloud().objects.values_mut().next().unwrap() = updated;
     assert!(has_drift(&world).await);
 }
 
