@@ -103,6 +103,7 @@ async fn an_update_removes_only_the_additions_that_it_is_given(fixture: &Fixture
     let declared = fixture.deployment("a", json!({}));
     let mut made = fixture.create(&declared).await;
     fixture.kubectl("set env deployment/a DEBUG=1");
+    fixture.kubectl("set serviceaccount deployment/a admin");
     fixture.kubectl("set resources deployment/a --limits=cpu=1,memory=64Mi");
     let mut prior = fixture.read(&made).await;
     let (kept, removed): (Vec<Json>, Vec<Json>) =
