@@ -13,8 +13,8 @@ use crate::observe::remains::{self, Remains};
 use crate::shared::secrets::managed;
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
-    Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, Planned, ProjectId, Ref,
-    RefPath, Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask, target_stack,
+    Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, ProjectId, Ref, RefPath,
+    Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask, target_stack,
 };
 use formwork_engine::Share;
 use formwork_identity::Principal;
@@ -116,16 +116,20 @@ impl StackSecrets {
             return;
         }
         for step in &mut Arc::make_mut(plan).steps {
-            let Some(after) = step.after.as_ref().map(Planned::masked) else { continue };
-            let ignored =
-                IgnoredChanges::from_metadata(&step.metadata).filter(|_| step.action == Action::Update);
-            let declared = ignored.map(|ignored| ignored.removed_from(&after.clone().into()));
-            let put_back = step.recorded.iter().flat_map(|recorded| &recorded.sent);
-            let mut pasted = self.index.find(&after, &Path::root(), &[]);
-            pasted.retain(|path| {
-                declared.as_ref().is_some_and(|declared| declared.at(path).is_none())
-                    || put_back.clone().any(|(own, _)| own.contains(path))
-            });
+            let mut pasted = Vec::new();
+            // An undo declares the drift that it puts back.
+            if let (Some(recorded), Some(after)) = (&step.recorded, &step.after) {
+                pasted = self.index.find(&after.masked(), &Path::root(), &[]);
+                pasted.retain(|path| recorded.sent.iter().any(|(own, _)| own.contains(path)));
+            }
+            // An update sends the ignored values that it has read.
+            if let (Action::Update, Some(before)) = (&step.action, &step.before)
+                && let Some(ignored) = IgnoredChanges::from_metadata(&step.metadata)
+            {
+                let others = ignored.removed_from(before);
+                let found = self.index.find(&before.masked(), &Path::root(), &[]);
+                pasted.extend(found.into_iter().filter(|path| others.at(path).is_none()));
+            }
             if !pasted.is_empty() {
                 step.recorded.get_or_insert_default().pasted = pasted;
             }

@@ -42,9 +42,10 @@ async fn a_restore_puts_it_back_as_drift() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_update_keeps_it_in_an_ignored_property() {
+async fn each_update_keeps_a_part_of_it_in_an_ignored_property() {
     let ignoring = |uses: &str| {
-        let declared = with(web("1"), "/Resources/0/IgnoreChanges", json!(["value"]));
+        let declared = with(web("1"), "/Resources/1/Properties/value", secret(&format!("user/{TOKEN}")));
+        let declared = with(declared, "/Resources/0/IgnoreChanges", json!(["value"]));
         with(declared, "/Resources/0/Properties/uses", uses.into())
     };
     let bench = Bench::with(ignoring("a")).await;
