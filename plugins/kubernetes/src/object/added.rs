@@ -3,7 +3,7 @@
 //! They are reported beside the properties, in [`ADDED`], so that they are drift but no plan removes them.
 
 use super::answer::with_additions;
-use super::fields::{Selector, additions, child, is_leaf};
+use super::fields::{Selector, additions, child, entries, is_leaf};
 use super::{Type, items, manifest_of};
 use crate::kinds::EXTRA_FIELDS;
 use formwork_core_model::reserved::ADDED;
@@ -29,13 +29,13 @@ pub(crate) fn note_additions(of: Type, live: &Json, prior: &Json, shown: &mut Js
     let whole = manifest_of(of, &with_additions(of, live, shown));
     let mut found = Vec::new();
     collect(&fields, &whole, &manifest_of(of, shown), &Path::root(), &[], &mut found);
-    found.retain(|addition| !items(&shown[ADOPTED]).contains(&addition.fingerprint()));
+    found.retain(|addition| !items(&shown[ADOPTED]).contains(&addition.fingerprint(live)));
     if found.is_empty() {
         return;
     }
     // An adoption passes the declaration, which has no outputs.
     if prior["metadata"].is_object() && prior["uid"].is_null() {
-        shown[ADOPTED] = found.iter().map(Addition::fingerprint).collect();
+        shown[ADOPTED] = found.iter().map(|addition| addition.fingerprint(live)).collect();
         return;
     }
     let entry = |Addition { mut path, keys, value }| {
@@ -57,8 +57,14 @@ struct Addition<'a> {
 }
 
 impl Addition<'_> {
-    fn fingerprint(&self) -> Json {
-        sha256_hex(json!([self.keys, self.value]).to_string().as_bytes())[..12].into()
+    /// A string may be a declared secret, whose digest would let anyone test a guess. So the last writes of its managers stand
+    /// for it.
+    fn fingerprint(&self, live: &Json) -> Json {
+        let owns =
+            |entry: &&Json| !self.keys.iter().fold(&entry["fieldsV1"], |node, key| &node[*key]).is_null();
+        let writes = entries(live).iter().filter(owns).map(|entry| json!([entry["manager"], entry["time"]]));
+        let version = if self.value.is_string() { writes.collect() } else { self.value.clone() };
+        sha256_hex(json!([self.keys, version]).to_string().as_bytes())[..12].into()
     }
 }
 

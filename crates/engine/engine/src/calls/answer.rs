@@ -168,11 +168,13 @@ impl LiveProperties {
     /// Converts the properties to their stored form, in which each secret is a digest.
     pub(crate) fn concealed(mut self, secrecy: Secrecy<'_>) -> Stored {
         // A plugin is not told where the secrets are, so it takes a value that has replaced one for an addition.
-        if let Some(Json::Array(added)) = self.properties.get_mut(ADDED) {
-            added.retain(|entry| {
-                let path: Path = serde_json::from_value(entry["path"].clone()).unwrap_or_default();
-                !secrecy.places.iter().any(|place| place.contains(&path) || path.contains(place))
-            });
+        for entry in self.properties.get_mut(ADDED).and_then(Json::as_array_mut).into_iter().flatten() {
+            let path: Path = serde_json::from_value(entry["path"].clone()).unwrap_or_default();
+            if secrecy.places.iter().any(|place| place.contains(&path) || path.contains(place))
+                && let Some(value) = entry.get_mut("value")
+            {
+                *value = formwork_core_model::mask();
+            }
         }
         conceal(self.properties, &self.digests, secrecy)
     }

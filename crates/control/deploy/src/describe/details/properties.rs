@@ -4,7 +4,7 @@ use formwork_core_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Plan, Planned, Segment, SourceRange, Step,
     Stored, UpdateMethod, same,
 };
-use formwork_planner::{ChangeDecision, Comparison, TextPart};
+use formwork_planner::{ChangeDecision, Comparison, TextPart, added_values, with_values};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -120,10 +120,10 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
 /// One change for each top-level property that a patch touches.
 fn by_property(plan: &Plan, step: &Step, object: Option<&Object>, patch: &[PatchOp]) -> Vec<PropertyChange> {
     let schema = plan.types.get(&step.type_name).map(|pinned| &pinned.schema);
-    let mut changes: IndexMap<&Arc<str>, PropertyChange> = IndexMap::new();
+    let mut changes: IndexMap<Arc<str>, PropertyChange> = IndexMap::new();
     for operation in patch {
         let Some(key @ Segment::Key(name)) = operation.path.segments().first() else { continue };
-        let change = changes.entry(name).or_insert_with(|| {
+        let change = changes.entry(Arc::clone(name)).or_insert_with(|| {
             let current = match operation.path.segments() {
                 [_] => operation.before.clone(),
                 _ => step.before.as_ref().and_then(|before| before.child(key)),
@@ -145,6 +145,16 @@ fn by_property(plan: &Plan, step: &Step, object: Option<&Object>, patch: &[Patch
         });
         if operation.immutable && step.action == Action::Replace {
             change.forces_replacement.push(operation.path.clone());
+        }
+    }
+    // The properties of a read lack the values that others have added.
+    for (path, value) in step.before.iter().flat_map(added_values) {
+        if let [Segment::Key(name), within @ ..] = path.segments()
+            && patch.iter().any(|operation| operation.path == path && operation.after.is_none())
+            && let Some(change) = changes.get_mut(name)
+        {
+            let before = change.before.take().unwrap_or_default();
+            change.before = Some(with_values(&before, &[(within.iter().cloned().collect(), value)]));
         }
     }
     changes.into_values().collect()
