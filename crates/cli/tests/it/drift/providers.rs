@@ -103,11 +103,11 @@ fn a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
 fn an_opened_port_is_drift_and_the_stacks_own_rules_are_not() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"
-import "@tfaws/ec2/security_group.pkl"
-import "@tfaws/ec2/security_group_rule.pkl"
+import "@tfaws/security/group.pkl" as security_group
+import "@tfaws/security/group_rule.pkl" as security_group_rule
 local settings = new tfaws.Config { region = "us-east-1" }
-local web = new security_group.SecurityGroup { label = "web"; name = "web" }
-local ssh = new security_group_rule.SecurityGroupRule {
+local web = new security_group.Group { label = "web"; name = "web" }
+local ssh = new security_group_rule.GroupRule {
   label = "ssh"; type_ = "ingress"; securityGroupId = web.res.id
   protocol = "tcp"; fromPort = 22; toPort = 22; cidrBlocks { "10.0.0.0/8" }
 }"#;

@@ -261,7 +261,9 @@ async fn a_changed_default_stays_drift_through_other_writes_until_it_is_declared
     world.provider.next(Operation::Read, "box", How::Answer(json!({ "name": "box", "zone": "east" })));
     world.apply(forma(json!({}))).await.unwrap();
     set(&world, "zone", json!("west"));
-    // This is a record, since the object has the tags already.
+    let updated = json!({ "name": "box", "zone": "west", "tags": { "a": "2" } });
+    world.provider.next(Operation::Update, "box", How::Answer(updated));
+    // The first apply only records the tags, which the object has already.
     set(&world, "tags", json!({ "a": "1" }));
     for tags in [json!({ "a": "1" }), json!({ "a": "2" })] {
         world.apply(forma(json!({ "tags": tags }))).await.unwrap();

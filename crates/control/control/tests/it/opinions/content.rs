@@ -84,7 +84,7 @@ async fn a_forced_replacement_overwrites_changed_content() {
 async fn a_failed_run_excuses_only_what_it_was_to_change() {
     let call = |zone: &str, value: &str| json!({ "call": { "name": "app", "zone": zone, "value": value } });
     let scene = Scene::with(&call("east", "works")).await;
-    assert!(scene.apply(&call("west", "fails")).await.is_some());
+    assert!(scene.apply(&call("west", "unfinished")).await.is_some());
     let set_objects =
         |objects: Json| scene.provider.cloud().objects.values_mut().next().unwrap()["resources"] = objects;
     // The run was to replace the object.

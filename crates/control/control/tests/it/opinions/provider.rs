@@ -127,6 +127,10 @@ fn written(cloud: &mut Cloud, operation: Operation, state: &Json) -> WithPrivate
     let result = if state["value"] == "fails" {
         let failure = ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, "half-way");
         ProgressResult { native_id: Some(id), ..failure }
+    } else if state["value"] == "unfinished" {
+        let failure = ProgressResult::failure(operation, OperationErrorCode::NotStabilized, "half-way");
+        let failure_code = Some(formwork_model::Failure::NOT_READY.to_owned());
+        ProgressResult { native_id: Some(id), failure_code, ..failure }
     } else {
         ProgressResult::success(operation, id, redacted(state))
     };
