@@ -5,7 +5,7 @@ use super::{DriftChange, DriftFound, ResourceDrift, describe_drift, without_igno
 use crate::shared::secrets::attributes::shown_attributes;
 use formwork_core_model::group::inner_path;
 use formwork_core_model::{Catalog as _, Certainty, Object, Observation, Path, Row, Stored, mask};
-use formwork_planner::{ContentChange, IgnoredChanges, changed_attributes, differences};
+use formwork_planner::{ContentChange, IgnoredChanges, baseline_marks, changed_attributes, differences};
 use formwork_services::services::Services;
 
 /// The selected changes of a row's contents. There are none after an unfinished write, which may have made them.
@@ -56,6 +56,8 @@ pub fn computed_changes(
     // A settable value is drift, or the work of another resource.
     let settable = with_rules(services, row, properties, |rules, live| differences(rules, object, live));
     let known = reported.iter().map(|change| &change.path).chain(settable.iter().map(|change| &change.path));
+    let marks = baseline_marks(&object.echo);
+    let known = known.chain(marks.iter().map(|(path, _)| path));
     paths.retain(|path| known.clone().all(|other| !other.contains(path)));
     if services.catalog.is_group(&object.type_name) {
         paths.retain(|path| inner_path(path).is_some_and(|(_, within)| !within.is_empty()));
