@@ -165,7 +165,8 @@ impl Sweep<'_> {
         self.search(may_not_show(path), path, &answer);
         let answer = String::from_utf8_lossy(&answer);
         let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
-        if !path.ends_with(".json") {
+        // The documents that describe the API have ids in their examples.
+        if Path::new(path).extension().is_none() {
             self.learn_ids(&serde_json::from_str(body).unwrap_or_default());
         }
         head.split(' ').nth(1) == Some("200")

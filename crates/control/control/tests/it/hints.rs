@@ -13,8 +13,8 @@ use formwork_core_model::{
     PluginHints, PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules, mask, sha256_hex,
 };
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, ListRequest, ListResult, PluginError, ProgressResult,
-    ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
+    CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, MatchFilter,
+    PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_secret::Secret;
@@ -35,6 +35,14 @@ struct Blobs(Arc<ScriptedPlugin>);
 impl ResourcePlugin for Blobs {
     fn namespace(&self) -> &'static str {
         "ACME"
+    }
+
+    fn discovery_filters(&self) -> Vec<MatchFilter> {
+        self.0.discovery_filters()
+    }
+
+    fn label_config(&self) -> LabelConfig {
+        self.0.label_config()
     }
 
     async fn create(
