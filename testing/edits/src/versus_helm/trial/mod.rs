@@ -313,10 +313,27 @@ impl Trial<'_> {
             .map(|(key, _)| format!("{key} "))
             .collect();
         differences.retain(|difference| !kept.contains(&difference.place));
-        let is_reported = applied.printed("restore: everything is restored") == kept.is_empty();
+        // A pod may have written to a new claim, so only the next apply deletes it.
+        let claims: Vec<String> = (self.live.formwork.keys())
+            .filter(|key| key.kind == "PersistentVolumeClaim" && !self.live.helm.contains_key(*key))
+            .map(|key| format!("{key} "))
+            .collect();
+        let has_claims =
+            differences.extract_if(.., |difference| claims.contains(&difference.place)).count() > 0;
+        let is_reported = applied.printed("restore: everything is restored") == kept.is_empty()
+            && (!has_claims || !kept.is_empty() || applied.printed("that may hold data are kept"));
         if applied.exit_code != Some(1) || !is_reported || !differences.is_empty() {
             self.fault(&title, &format!("{}\n{}", lines(&differences), transcript(&applied)));
             return Ok(Verdict::Fault);
+        }
+        if has_claims {
+            let applied = self.run_formwork(&self.release, "apply --yes")?;
+            self.live = self.list()?;
+            let stays = |place: &String| claims.contains(place) && !kept.contains(place);
+            if self.live.formwork.keys().any(|key| stays(&format!("{key} "))) {
+                self.fault(&title, &format!("The next apply leaves a claim.\n{}", transcript(&applied)));
+                return Ok(Verdict::Fault);
+            }
         }
         if !leftovers.is_empty() {
             self.log(&format!("{title}: a leftover of Helm"));

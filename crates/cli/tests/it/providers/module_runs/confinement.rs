@@ -254,7 +254,11 @@ fn a_running_provider_cannot_read_a_new_backup_but_a_command_without_a_server_ca
     life.run(0, "apply --yes");
     assert!(life.run(0, "admin backup ../backups/today").contains("that are running now"));
     life.edit("backups/other", "backups/today");
-    fails(life, "apply --yes", EXPLANATION);
+    // A client that can read the file would upload it, and one on another machine cannot.
+    let refusal =
+        output_of(life.0.command("apply --yes").env("FORMWORK_PRIVATE_PATHS", machine.at("backups")));
+    let refusal = refusal.expect_err("the provider is confined").to_string();
+    assert!(refusal.contains(EXPLANATION), "{refusal}");
     assert!(!life.run(0, "admin backup ../backups/tomorrow").contains("that are running now"));
     drop(server);
     output_of(life.0.command("apply --yes").env_remove("FORMWORK_TEST_CONFINED"))
