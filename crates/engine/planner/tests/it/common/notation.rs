@@ -201,6 +201,7 @@ impl WrittenResource {
             properties_path: path.key("properties"),
             path,
             handling: PlanOverrides {
+                recorded: None,
                 unordered: false,
                 order: self.order,
                 found: false,
