@@ -111,7 +111,7 @@ impl StackSecrets {
     }
 
     /// Marks the concealed values that a plan sends although no source declares them, so that its operation does not store them.
-    pub(crate) fn mark_pasted(&self, plan: &mut Arc<Plan>) {
+    pub(crate) fn mark_pasted(&self, plan: &mut Arc<Plan>, reads: &Reads) {
         if self.index.is_empty() {
             return;
         }
@@ -123,11 +123,12 @@ impl StackSecrets {
                 pasted.retain(|path| recorded.sent.iter().any(|(own, _)| own.contains(path)));
             }
             // An update sends the ignored values that it has read.
-            if let (Action::Update, Some(before)) = (&step.action, &step.before)
+            if step.action == Action::Update
+                && let Some(Observation::Present { properties, .. }) = step.row.existing().and_then(|row| reads.get(row))
                 && let Some(ignored) = IgnoredChanges::from_metadata(&step.metadata)
             {
-                let others = ignored.removed_from(before);
-                let found = self.index.find(&before.masked(), &Path::root(), &[]);
+                let others = ignored.removed_from(properties);
+                let found = self.index.find(&properties.masked(), &Path::root(), &[]);
                 pasted.extend(found.into_iter().filter(|path| others.at(path).is_none()));
             }
             if !pasted.is_empty() {

@@ -154,7 +154,7 @@ impl Starter {
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
         let files = input_files::writes(&self.services, &mut prepared, &minted).await?;
-        prepared.stack_secrets.mark_pasted(&mut prepared.plan);
+        prepared.stack_secrets.mark_pasted(&mut prepared.plan, &prepared.observed);
         // The other new values stay, since a restore compares with them.
         let concealed_plan =
             prepared.stack_secrets.concealed_plan(&prepared.plan, |step| !step.pasted().is_empty());
