@@ -124,7 +124,8 @@ impl StackSecrets {
             }
             // An update sends the ignored values that it has read.
             if step.action == Action::Update
-                && let Some(Observation::Present { properties, .. }) = step.row.existing().and_then(|row| reads.get(row))
+                && let Some(Observation::Present { properties, .. }) =
+                    step.row.existing().and_then(|row| reads.get(row))
                 && let Some(ignored) = IgnoredChanges::from_metadata(&step.metadata)
             {
                 let others = ignored.removed_from(properties);
