@@ -119,7 +119,8 @@ fn what_others_add_is_drift_that_only_a_named_force_or_the_annotation_removes() 
     import("labels: {release: b}");
     project.run("apply --yes --force").ok();
     project.run("drift --detailed-exitcode").exits(10);
-    assert_shows(&project.run("apply --yes --force=deny").ok(), &["- ingress"]);
+    let reset = format!("apply --yes --force={}/deny", project.namespace);
+    assert_shows(&project.run(&reset).ok(), &["- ingress"]);
     assert_eq!(project.get("networkpolicy/deny")["spec"]["ingress"], Value::Null);
     project.run("drift --detailed-exitcode").ok();
 

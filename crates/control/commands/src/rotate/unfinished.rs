@@ -1,19 +1,16 @@
-//! Finds the unfinished rotations that concern a stack. No provider is called.
+//! Finds the unfinished rotations of a stack's generators. No provider is called.
 
 use crate::formae::Formae;
 use crate::records::stacks::name_of_stack;
 use crate::records::upstream::ChangedUpstream;
 use formwork_core_model::generator::{generation, is_generator};
-use formwork_core_model::{ProjectId, Row, RowId};
+use formwork_core_model::{ProjectId, Row};
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_deploy::shared::secrets::users::with_users;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
-use std::collections::BTreeSet;
 
 impl Formae {
-    /// The generators whose last rotation has not reached one of a stack's `rows`, and the stack's own generators whose last
-    /// rotation has not reached all their users. Each is named with its stack.
+    /// The generators among a stack's `rows` whose last rotation has not reached all their users, in any stack.
     ///
     /// # Errors
     /// The store fails.
@@ -24,23 +21,17 @@ impl Formae {
         rows: &'a [Row],
     ) -> BoxFuture<'a, Result<Vec<ChangedUpstream>, ControlError>> {
         Box::pin(async move {
-            let own: BTreeSet<&RowId> = rows.iter().map(|row| &row.id).collect();
-            let mut generators: Vec<Row> = rows.iter().filter(|row| was_rotated(row)).cloned().collect();
-            let lenders: BTreeSet<&RowId> = rows
-                .iter()
-                .flat_map(|row| row.references.iter().filter(move |id| row.takes_secret_of(id)))
-                .collect();
-            for id in lenders.difference(&own) {
-                generators.extend(self.services.reader.row(id).await?.filter(was_rotated));
-            }
             let mut unfinished = Vec::new();
-            for generator in generators {
-                let behind = match Box::pin(self.rotations.rows_behind(caller, project, &generator)).await {
+            for generator in rows {
+                if !was_rotated(generator) {
+                    continue;
+                }
+                let behind = match Box::pin(self.rotations.rows_behind(caller, project, generator)).await {
                     // Its users cannot be planned from the state, which `inventory generators` lists as an obstacle.
                     Err(error) if !error.diagnostics.is_empty() => continue,
-                    behind => with_users(&self.services, project, behind?).await?,
+                    behind => behind?,
                 };
-                if behind.keys().any(|user| own.contains(user) || own.contains(&generator.id)) {
+                if !behind.is_empty() {
                     unfinished.push(ChangedUpstream {
                         name: Some(name_of_stack(&self.services, &generator.stack).await?),
                         is_formation: false,

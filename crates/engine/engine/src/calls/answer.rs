@@ -12,6 +12,7 @@ use formwork_plugin::{
     ProgressResult, ReadResult,
 };
 use serde_json::json;
+use std::borrow::Cow;
 
 /// The maximum length of a provider's own failure code, in bytes.
 const MAX_CODE_BYTES: usize = 128;
@@ -166,17 +167,16 @@ impl LiveProperties {
     }
 
     /// Converts the properties to their stored form, in which each secret is a digest.
-    pub(crate) fn concealed(mut self, secrecy: Secrecy<'_>) -> Stored {
+    pub(crate) fn concealed(self, secrecy: Secrecy<'_>) -> Stored {
         // A plugin is not told where the secrets are, so it takes a value that has replaced one for an addition.
-        for entry in self.properties.get_mut(ADDED).and_then(Json::as_array_mut).into_iter().flatten() {
+        let mut places = Cow::Borrowed(secrecy.places);
+        for (index, entry) in self.properties[ADDED].as_array().into_iter().flatten().enumerate() {
             let path: Path = serde_json::from_value(entry["path"].clone()).unwrap_or_default();
-            if secrecy.places.iter().any(|place| place.contains(&path) || path.contains(place))
-                && let Some(value) = entry.get_mut("value")
-            {
-                *value = formwork_core_model::mask();
+            if secrecy.places.iter().any(|place| place.contains(&path) || path.contains(place)) {
+                places.to_mut().insert(Path::of([ADDED]).index(index).key("value"));
             }
         }
-        conceal(self.properties, &self.digests, secrecy)
+        conceal(self.properties, &self.digests, Secrecy { places: &places, ..secrecy })
     }
 }
 
