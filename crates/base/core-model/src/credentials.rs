@@ -64,13 +64,20 @@ fn has_credential(text: &str) -> bool {
         || text.lines().any(sets_credential)
 }
 
-/// Whether a line gives a credential a literal value, as `export DB_PASSWORD=sunshine` does.
+/// Whether a line gives a credential a literal value, as `password: sunshine` and `run -e DB_PASSWORD=sunshine app` do.
 fn sets_credential(line: &str) -> bool {
-    let Some((name, value)) = line.split_once(['=', ':']) else { return false };
-    let name = name.trim().trim_start_matches("export ");
-    let value = value.trim().trim_matches(['"', '\'']);
-    let is_code = value.starts_with(['$', '{']) || value.ends_with([')', ',', ';']);
-    !name.contains(' ') && !value.is_empty() && !is_code && is_credential(name, value)
+    let whole = line.split_once(['=', ':']).filter(|(name, _)| !name.trim().contains(' '));
+    let words = line.split_whitespace().filter_map(|word| word.split_once('='));
+    whole.into_iter().chain(words).any(|(name, value)| {
+        let value = value.trim();
+        let literal = match value.strip_prefix(['"', '\'']) {
+            Some(quoted) => quoted.split(['"', '\'']).next(),
+            None => (!value.ends_with([')', ',', ';'])).then_some(value),
+        };
+        literal.is_some_and(|text| {
+            !text.is_empty() && !text.starts_with(['$', '{']) && is_credential(name.trim(), text)
+        })
+    })
 }
 
 fn is_pair_value(path: &Path) -> bool {
@@ -147,6 +154,8 @@ mod tests {
             json!({ "name": "/shop/db-password", "insecure_value": "a1" }),
             json!({ "url": "postgres://app:a1@db/shop" }),
             json!({ "user_data": "#!/bin/sh\nexport DB_PASSWORD='a1'\n" }),
+            json!({ "user_data": "docker run -e TABLE=orders -e DB_PASSWORD=a1 shop" }),
+            json!({ "content": "user = 'app';\npassword = 'a1';\n" }),
             json!({ "containers": r#"[{"environment": [{"name": "API_TOKEN", "value": "a1"}]}]"# }),
         ] {
             assert_eq!(found(in_object, properties.clone()).len(), 1, "{properties}");

@@ -63,7 +63,7 @@ impl SecretIndex {
         Arc::make_mut(&mut self.digests).extend(digests);
     }
 
-    /// Adds a text that is secret only where it stands as a whole.
+    /// Adds a text by its digest, so that it is not searched for in other encodings or within words.
     pub fn add_whole(&mut self, text: &str) {
         self.add_digests(self.key.as_ref().map(|key| digest_of(key, &text.into())));
     }

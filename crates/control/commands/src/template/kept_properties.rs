@@ -3,12 +3,16 @@
 
 use super::dropped_properties::EarlierDeclarations;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Path, Plan, Row, Segment,
+    Action, Catalog as _, Condition, Desired, Diagnostic, ErrorCode, ExprLeaf, Json, Object, Path, Plan, Row,
+    Segment,
 };
 use formwork_deploy::shared::omitted::{cleared_value, has_value, ignores_all_of, rules_if_keeping};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The property with an agent's tools.
+const BINDINGS: &str = "tool_bindings";
 
 /// The warnings of properties that keep their values.
 #[derive(Default)]
@@ -24,6 +28,7 @@ pub(super) fn warnings(
     desired: &Desired,
     earlier: &EarlierDeclarations<'_>,
     plan: &Plan,
+    rows: &[Row],
     catalog: &TypeCatalog,
 ) -> KeptWarnings {
     // A new object has only the declared properties.
@@ -47,7 +52,8 @@ pub(super) fn warnings(
                 && earlier.declares(row, name)
                 && resource.properties.at(&Path::of([name])).is_none()
                 && has_value(object, name, property)
-                && !ignores_all_of(resource.metadata.lifecycle(), name);
+                && !ignores_all_of(resource.metadata.lifecycle(), name)
+                && !(&**name == BINDINGS && deletes_all_tools(plan, rows, object));
             if !is_kept {
                 continue;
             }
@@ -67,6 +73,16 @@ pub(super) fn warnings(
         }
     }
     warnings
+}
+
+/// Whether a plan deletes every tool that an agent is bound to. Their bindings go with them.
+fn deletes_all_tools(plan: &Plan, rows: &[Row], agent: &Object) -> bool {
+    let deletes = plan.steps.iter().filter(|step| matches!(step.action, Action::Delete { .. }));
+    let deleted: BTreeSet<_> = deletes.filter_map(|step| step.row.existing()).collect();
+    let objects = rows.iter().filter(|row| deleted.contains(&row.id)).filter_map(|row| row.current.as_ref());
+    let ids: Vec<&str> = objects.map(|object| object.native_id.as_str()).collect();
+    let is_deleted = |binding: &Json| binding["tool_id"].as_str().is_some_and(|id| ids.contains(&id));
+    agent.echo.masked()[BINDINGS].as_array().is_some_and(|bindings| bindings.iter().all(is_deleted))
 }
 
 /// Whether a plan leaves the value of a row's dropped property as drift.

@@ -262,7 +262,8 @@ impl Formations {
         let earlier = EarlierDeclarations::new(record, &template, matched, rows);
         let mut warnings = kept_properties::lost_secrets(desired, &earlier, &self.services.catalog);
         warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
-        let kept = kept_properties::warnings(desired, &earlier, &state.output.plan, &self.services.catalog);
+        let kept =
+            kept_properties::warnings(desired, &earlier, &state.output.plan, rows, &self.services.catalog);
         warnings.extend(kept.defaults);
         if let Some(number) = plan_input.template_source.revision()
             && !warnings.is_empty()

@@ -17,8 +17,7 @@ use crate::run::lease::{Lease, LeaseEnd};
 use crate::run::type_limits::FetchedLimits;
 use crate::run::work::Work;
 use crate::secrets::provider_held::{SecretSources, outputs, outputs_in};
-use crate::secrets::redact::KnownSecrets;
-use crate::secrets::redact::earlier_secrets;
+use crate::secrets::redact::{KnownSecrets, earlier_secrets};
 use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
@@ -163,7 +162,7 @@ impl Driver {
             trace,
             key: shared.key.clone(),
             plan: Arc::clone(&plan),
-            secrets: KnownSecrets::new(&slots, Some(earlier_secrets(operation.rows(), &shared.key)))
+            secrets: KnownSecrets::new(&slots, earlier_secrets(operation.rows(), &shared.key))
                 .with_public(Arc::clone(&plan)),
             private: PendingPrivate::from_attachments(&plan, &attachments, |step| {
                 operation.row_for(&step.row)

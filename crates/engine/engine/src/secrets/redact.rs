@@ -154,8 +154,8 @@ pub(crate) struct KnownSecrets {
 
 impl KnownSecrets {
     /// Starts with the secrets in an operation's slots, and those that earlier operations sent for its rows.
-    pub(crate) fn new(slots: &SecretSlots, earlier: Option<SecretIndex>) -> Self {
-        let redactor = OperationRedactor::with_earlier(slots, earlier.unwrap_or_default());
+    pub(crate) fn new(slots: &SecretSlots, earlier: SecretIndex) -> Self {
+        let redactor = OperationRedactor::with_earlier(slots, earlier);
         Self { common: Mutex::new(Arc::new(redactor)), learned: Mutex::default() }
     }
 
@@ -306,7 +306,7 @@ mod tests {
     #[test]
     fn a_secret_that_only_the_run_knows_is_learned_for_its_step() {
         let slots = SecretSlots::new();
-        let known = KnownSecrets::new(&slots, None);
+        let known = KnownSecrets::new(&slots, SecretIndex::default());
         let pieces = vec![SecretPiece::Text("battery staple".into())];
         let fill = SecretFill { path: formwork_core_model::Path::of(["p"]), pieces };
         known.learn(StepId(3), &[fill], &json!({"p": "battery staple"}), &slots, &slots);

@@ -24,13 +24,14 @@ use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
     DeletionPolicy, ErrorCode, Json, Lifecycle, ProjectId, Row, Stored, TargetName, name_problem,
-    target_stack,
+    target_stack, with_value,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::{DriftFound, synced_drift};
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::secrets::former_secrets;
+use formwork_forma_model::allow_lists::empty_allow_lists;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Imports, Loss, Observed,
     Report, SecretsAs, Split,
@@ -419,6 +420,10 @@ fn managed(
         && let Observed::Plain(Json::Object(members)) = &mut properties
     {
         members.shift_remove(GENERATION);
+    }
+    // An earlier release may have applied such a list. The resource means the same without it.
+    for list in empty_allow_lists(row.type_name.as_str(), &properties) {
+        properties = with_value(&properties, &list, None);
     }
     let annotations = Annotations::of_row(row);
     Some(FoundResource {

@@ -194,6 +194,17 @@ fn without(mut resources: Json, label: &str) -> Json {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_bindings_of_tools_that_a_deploy_deletes_do_not_stay() {
+    let tool = json!({ "type": "tool", "properties": { "name": "ask", "type": "client" } });
+    let mut bound = agent_with(&json!({ "tool_bindings": [{ "tool_id": { "ref": "T" } }] }));
+    bound["T"] = tool;
+    let mut tenant = Tenant::with(&bound).await;
+    assert_eq!(tenant.findings(&agent_with(&json!({}))).await, (0, String::new()));
+    tenant.succeeds(of_resources(&agent_with(&json!({})))).await;
+    assert!(!tenant.has_drifted().await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_plan_warns_of_a_value_that_stays_until_null_clears_it() {
     let mut tenant = Tenant::with(&agent_with(&json!({ "model": "x", "max_steps": 20 }))).await;
     let warning = "`A.model` is no longer declared, but keeps its value to clear it, declare `model: null`";
