@@ -12,7 +12,7 @@ const MODULE: &str = "TEST::Module::Call";
 fn row(stack: &str, type_name: &str, sent: &Json, echo: &Json) -> Row {
     let object = json!({
         "native_id": echo["id"].as_str().unwrap_or("id"), "type_name": type_name, "target": { "name": stack, "revision": 0 },
-        "deletion_policy": "delete", "sent": sent, "echo": echo, "certainty": "certain",
+        "deletion_policy": "delete", "sent": { "p": sent }, "echo": { "p": echo }, "certainty": "certain",
     });
     let mut row = Row::new(type_name.into(), stack.into(), "label".into(), type_name.into(), 0);
     row.current = serde_json::from_value(object).expect("an object");
