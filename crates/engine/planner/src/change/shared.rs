@@ -90,9 +90,11 @@ pub(super) fn sets_property(owner: &str, type_name: &str, property: &str, value:
     let owner = letters(owner);
     let Some((_, part)) = owner.split_once(&letters(&type_name[start..])) else { return false };
     let stem = part.strip_suffix("configuration").unwrap_or(part);
-    // The elements of a longer list belong to one resource each.
-    let is_single = stem != part || value.as_array().is_none_or(|elements| elements.len() <= 1);
     let property = letters(property);
+    // The elements of a longer list belong to one resource each. So does the only one in `ingress`: the service may have merged
+    // an `…_ingress_rule` with somebody else's.
+    let is_block = |elements: &Vec<Json>| elements.len() <= 1 && property.starts_with(part);
+    let is_single = stem != part || value.as_array().is_none_or(is_block);
     stem == "acl" && property == "grant"
         || is_single && stem.len() > 3 && property.starts_with(stem.get(..STEM).unwrap_or(stem))
 }

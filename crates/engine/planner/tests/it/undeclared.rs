@@ -67,7 +67,7 @@ fn a_port_that_is_opened_by_hand_is_drift_beside_the_stacks_own_rules() {
     let state = |ingress: &[Json]| json!({ "id": "sg-1", "name": "web", "ingress": ingress });
     let group = row("shop", GROUP, &json!({ "name": "web" }), &state(&[]));
     let rules = [
-        own("other", "AWS::EC2::Rule", &rule("ingress", 22, "10.0.0.0/8")),
+        own("other", "AWS::EC2::SecurityGroupIngressRule", &rule("ingress", 22, "10.0.0.0/8")),
         own("shop", "AWS::EC2::Rule", &rule("egress", 443, "0.0.0.0/0")),
     ];
     let ssh = permission(22, &["10.0.0.0/8"]);
