@@ -43,12 +43,12 @@ mod secrecy;
 mod secret_index;
 
 pub use change::{
-    ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,
-    baseline, changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, is_create_only,
-    is_same, is_seen_as, newly_secret, observed_as_declared, unabsorbed, until_ready, with_declared_secrecy,
+    ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, baseline,
+    changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, is_create_only, is_same,
+    is_seen_as, newly_secret, observed_as_declared, unabsorbed, until_ready, with_declared_secrecy,
     with_fixed_secrecy, with_values,
 };
-pub use change::{ContentChange, WrittenValues, changed_attributes, reverted_objects};
+pub use change::{ContentChange, WrittenValues, changed_attributes, reverted_objects, reverted_properties};
 pub use change::{DriftRules, OwnObjects, UndeclaredChange, differences, undeclared_changes};
 pub use change::{PatchMark, PatchedProperty, without_defaults};
 pub use change::{added_values, dropped_message, missing_properties, with_removals};

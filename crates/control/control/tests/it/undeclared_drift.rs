@@ -3,7 +3,7 @@
 use crate::Paused;
 use crate::field_hints::{forma, world_over};
 use crate::world::World;
-use formwork_control::{ApplyForma, PlannedForma, PolicyTimers, RequestOptions};
+use formwork_control::{ApplyForma, DiffBasis, PlannedForma, PolicyTimers, RequestOptions};
 use formwork_core_model::{Amend, ErrorCode, Json, Unabsorbed};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -57,6 +57,23 @@ async fn an_update_of_another_property_neither_stops_nor_ends_it() {
     // The provider in memory has stored only what it was sent.
     *world.cloud().objects.values_mut().next().unwrap() = updated;
     assert!(has_drift(&world).await);
+
+    assert_eq!(world.sync().await.changed, 1);
+    let forma = world.request(forma(json!({ "tags": ["new"] }))).forma;
+    let formae = &world.control.formae;
+    let found = formae.resource_diffs(&world.admin, None, &forma, DiffBasis::LastSync).await.unwrap();
+    assert!(found.iter().any(|diff| diff.drift.is_some()), "the editor shows it: {found:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_in_it_reaches_no_report_and_no_edit() {
+    let by_hand = json!({ "user": "eve", "password": "set-by-hand" });
+    let world = drifted(forma(json!({})), "admin", json!({ "user": "ada" }), by_hand).await;
+    let report = world.control.drift_reports.stack(&world.admin, None, "site").await.unwrap();
+    let planned = plan(&world, forma(json!({}))).await;
+    let edits: Vec<_> = planned.changes.iter().filter_map(|change| change.drift.as_ref()).collect();
+    let shown = format!("{report:?} {edits:?}");
+    assert!(!edits.is_empty() && !shown.contains("set-by-hand"), "{shown}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,4 +1,4 @@
-//! Drift and guards for types whose provider plans. Such a provider reports far more than was declared, other
+//! Declared drift and guards for types whose provider plans. Such a provider reports far more than was declared, other
 //! resources can change those values, and a read turns null into empty. So only declared values count, and
 //! null equals empty.
 

@@ -47,7 +47,7 @@ pub use omitted::{appeared, shared_elements, unset_properties, with_appeared};
 pub use patches::{PatchMark, PatchedProperty, without_defaults};
 pub use precondition::{Reread, baseline};
 pub use recipe::{Derivation, DerivationOperand};
-pub use reverted::{UndeclaredChanges, changed_attributes, reverted_objects};
+pub use reverted::{changed_attributes, reverted_objects, reverted_properties};
 pub use shared::{OwnObjects, without_shared};
 pub use side_effects::WrittenValues;
 pub use undeclared::{DriftRules, UndeclaredChange, differences, undeclared_changes};

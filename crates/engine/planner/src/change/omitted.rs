@@ -1,7 +1,7 @@
 //! Values that appear in the properties which a reconciled forma omits.
 //!
-//! The engine notes in [`Object::unset`] which of them had no value after an apply, and only those count. So a value that
-//! was there already is never drift. Nor is one in a row without that note, or in a property that a later schema adds.
+//! The engine notes in [`Object::unset`] which of them had no value after an apply, and only those count. So a plan never
+//! removes a value that was there already, or one in a row without that note, or in a property that a later schema adds.
 //!
 //! A *forma* is a Pkl file that declares resources, and *reconcile* is the mode of apply that removes whatever it does
 //! not declare.
@@ -151,10 +151,10 @@ fn add_new_keys(
     }
 }
 
-/// Whether a value that appears in an omitted property with this hint counts as drift.
+/// Whether a plan removes a value that appears in an omitted property with this hint.
 ///
-/// Provider defaults do not. Nor do create-only values, because an omission must never replace an object.
-/// Nor do secrets: one that was never sent is not masked in a read, so a drift report would show it.
+/// Provider defaults stay. So do create-only values, because an omission must never replace an object.
+/// So do secrets: one that was never sent is not masked in a read, so a plan would show it.
 fn is_watched(hint: &FieldHint) -> bool {
     !(hint.has_provider_default || hint.create_only || is_private(hint))
 }

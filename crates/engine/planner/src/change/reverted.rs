@@ -15,84 +15,58 @@ use formwork_core_model::{
 };
 use std::sync::Arc;
 
-/// The changes to an object that [`drift`] does not report, because they are outside its declaration.
-#[derive(Debug)]
-pub struct UndeclaredChanges<'a> {
-    object: &'a Object,
-    /// The properties that have such changes.
-    names: Vec<Arc<str>>,
-    /// The provider's response to the last write, and the live state, both without the ignored paths.
-    before: Json,
-    live: Json,
+/// The properties with changes that [`drift`] does not report and that a patch reverts, each with the edits that would keep
+/// them. A change that the declaration itself asks for is not among them.
+pub fn reverted_properties(
+    schema: &Schema,
+    capabilities: &TypeCapabilities,
+    object: &Object,
+    observed: &Stored,
+    patch: &[PatchOp],
+    declared: &Planned,
+) -> Vec<DriftedProperty> {
+    let Some([before, live]) = states(object, observed) else { return Vec::new() };
+    let as_declared = observed_as_declared(object, observed);
+    let reported = drift(schema, capabilities, object, &as_declared, Some(&object.sent));
+    let sent = object.sent.comparable();
+    let shown = declared.masked();
+    // The user did not ask for a change if the declared value at its path is still the one that was sent.
+    let is_unasked = |change: &&PatchOp| {
+        let now = declared.at(&change.path).map_or(Some(Json::Null), |value| value.comparable());
+        change.after.as_ref().is_none_or(Planned::is_known)
+            && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
+    };
+    let mut reverted = Vec::new();
+    for (name, property) in &schema.properties {
+        let path = Path::root().key(Arc::clone(name));
+        let is_reported = reported.iter().any(|change| change.path == path);
+        if is_private(&property.hint) || is_reported || !differs(&before, &live, &path) {
+            continue;
+        }
+        let is_changed =
+            |change: &&PatchOp| path.contains(&change.path) && differs(&before, &live, &change.path);
+        let changes = patch.iter().filter(is_changed).filter(is_unasked);
+        let mut amendments: Vec<_> = changes.map(|change| amendment(&shown, &live, &change.path)).collect();
+        amendments.dedup();
+        if !amendments.is_empty() {
+            reverted.push(DriftedProperty { name: Arc::clone(name), conflict: false, amendments });
+        }
+    }
+    reverted
 }
 
-impl<'a> UndeclaredChanges<'a> {
-    /// Compares an object with its observation; `None` if there are no such changes.
-    pub fn new(
-        schema: &'a Schema,
-        capabilities: &TypeCapabilities,
-        object: &'a Object,
-        observed: &Stored,
-    ) -> Option<Self> {
-        let [before, live] = states(object, observed)?;
-        let as_declared = observed_as_declared(object, observed);
-        let reported = drift(schema, capabilities, object, &as_declared, Some(&object.sent));
-        let names: Vec<_> = (schema.properties.iter())
-            .filter(|(name, property)| {
-                let path = Path::root().key(Arc::clone(name));
-                !is_private(&property.hint)
-                    && differs(&before, &live, &path)
-                    && reported.iter().all(|change| change.path != path)
-            })
-            .map(|(name, _)| Arc::clone(name))
-            .collect();
-        (!names.is_empty()).then_some(Self { object, names, before, live })
-    }
-
-    /// The properties that a patch reverts, each with the edits that would keep it. A change that the declaration itself
-    /// asks for is not among them.
-    pub fn reverted_by(&self, patch: &[PatchOp], declared: &Planned) -> Vec<DriftedProperty> {
-        let sent = self.object.sent.comparable();
-        let shown = declared.masked();
-        // The user did not ask for a change if the declared value at its path is still the one that was sent.
-        let is_unasked = |change: &&PatchOp| {
-            let now = declared.at(&change.path).map_or(Some(Json::Null), |value| value.comparable());
-            change.after.as_ref().is_none_or(Planned::is_known)
-                && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
-        };
-        let property = |name: &Arc<str>| {
-            let changes =
-                patch.iter().filter(|change| self.is_changed_at(name, &change.path)).filter(is_unasked);
-            let mut amendments: Vec<_> = changes.map(|change| self.amendment(&shown, &change.path)).collect();
-            amendments.dedup();
-            (!amendments.is_empty()).then(|| DriftedProperty {
-                name: Arc::clone(name),
-                conflict: false,
-                amendments,
-            })
-        };
-        self.names.iter().filter_map(property).collect()
-    }
-
-    /// Whether a path lies in the property `name`, and the value there was changed.
-    fn is_changed_at(&self, name: &str, path: &Path) -> bool {
-        matches!(path.segments().first(), Some(Segment::Key(first)) if **first == *name)
-            && differs(&self.before, &self.live, path)
-    }
-
-    /// The edit that declares the live value at a path, together with the blocks around it that are not declared yet.
-    fn amendment(&self, declared: &Json, path: &Path) -> Amendment {
-        let segments = path.segments();
-        let mut prefixes = (1..=segments.len()).map(|length| segments[..length].iter().cloned().collect());
-        let missing: Option<Path> = prefixes.find(|prefix: &Path| prefix.get(declared).is_none());
-        let at = missing.clone().unwrap_or_else(|| path.clone());
-        let op = match at.get(&self.live).map(|live| without(live, is_blank)) {
-            Some(live) if missing.is_some() => Amend::Add(live),
-            Some(live) => Amend::Replace(live),
-            None => Amend::Remove,
-        };
-        Amendment { path: at, op }
-    }
+/// The edit that declares the live value at a path, together with the blocks around it that are not declared yet.
+fn amendment(declared: &Json, live: &Json, path: &Path) -> Amendment {
+    let segments = path.segments();
+    let mut prefixes = (1..=segments.len()).map(|length| segments[..length].iter().cloned().collect());
+    let missing: Option<Path> = prefixes.find(|prefix: &Path| prefix.get(declared).is_none());
+    let at = missing.clone().unwrap_or_else(|| path.clone());
+    let op = match at.get(live).map(|live| without(live, is_blank)) {
+        Some(live) if missing.is_some() => Amend::Add(live),
+        Some(live) => Amend::Replace(live),
+        None => Amend::Remove,
+    };
+    Amendment { path: at, op }
 }
 
 impl UndeclaredChange {
@@ -227,8 +201,9 @@ mod tests {
         let computed = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
         let after = Some(after.map_or(computed, Planned::Plain));
         let patch = [PatchOp { path, before: None, after, drift: false, immutable: false, place: None }];
-        let found = UndeclaredChanges::new(&schema, &TypeCapabilities::of_plugin(), &object, &live.into());
-        let reverted = found.map(|changes| changes.reverted_by(&patch, &declared.into())).unwrap_or_default();
+        let capabilities = TypeCapabilities::of_plugin();
+        let reverted =
+            reverted_properties(&schema, &capabilities, &object, &live.into(), &patch, &declared.into());
         let shown = |amendment: Amendment| (amendment.path.to_string(), json!(amendment.op));
         reverted.into_iter().flat_map(|property| property.amendments).map(shown).collect()
     }

@@ -25,11 +25,8 @@ pub fn keep_baseline(
     has_written: bool,
 ) {
     let declared = result.echo.at(&Path::of([DECLARED_ATTRIBUTES])).unwrap_or_default().masked();
-    if !declared.is_null() {
-        result.echo = without_member(&result.echo, DECLARED_ATTRIBUTES);
-    }
     // A read that equals the response counts as unchanged, so the response must not have these.
-    for report in [ADDED, CHANGED_SOURCES] {
+    for report in [DECLARED_ATTRIBUTES, ADDED, CHANGED_SOURCES] {
         if result.echo.at(&Path::of([report])).is_some() {
             result.echo = without_member(&result.echo, report);
         }

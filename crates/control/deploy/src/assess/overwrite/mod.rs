@@ -10,9 +10,9 @@ pub mod undeclared;
 
 use crate::observe::drift::computed::content_drift;
 use crate::observe::drift::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
-use crate::observe::drift::undeclared::{reverted_drift, shown_changes};
+use crate::observe::drift::undeclared::{reverted_drift, shown_changes, unexplained};
 use crate::observe::drift::{
-    DriftChange, DriftFound, ResourceDrift, describe_drift, drift_with, unabsorbed_drift, undeclared_drift,
+    DriftChange, DriftFound, ResourceDrift, describe_drift, drift_with, unabsorbed_drift,
     without_changes_ignored_by, without_shared_values,
 };
 use crate::observe::drift_check::undeclared_by_row;
@@ -25,7 +25,7 @@ use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Observation, Patch, PatchOp, Path,
     Planned, Row, RowId, RowRef, RowStatus, Step, Stored, StoredLeaf, Unabsorbed, digest_of, same,
 };
-use formwork_planner::{UndeclaredChange, appeared, changed_secrets, unabsorbed};
+use formwork_planner::{OwnObjects, UndeclaredChange, appeared, changed_secrets, unabsorbed};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use lost::awaiting_repair;
@@ -231,7 +231,7 @@ fn removed_values(
     let Some(rules) =
         services.catalog.get(&object.type_name).filter(|_| !services.catalog.is_group(&object.type_name))
     else {
-        return undeclared_drift(services, row, properties, &[]);
+        return unexplained(services, row, properties, &OwnObjects::default());
     };
     let change = |name: &Arc<str>| {
         let path = Path::of([&**name]);

@@ -27,7 +27,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use undeclared::{recorded_changes, reverted_drift, shown_changes};
 
-pub use undeclared::{undeclared_drift, with_drift_marks};
+pub use undeclared::with_drift_marks;
 
 /// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]

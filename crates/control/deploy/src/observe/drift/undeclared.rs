@@ -5,28 +5,19 @@ use super::{DriftChange, DriftFound, ResourceDrift};
 use crate::shared::secrets::attributes::{shown_attributes, shown_inner_attributes};
 use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path};
 use formwork_core_model::{
-    Catalog as _, DriftedProperty, Json, Object, Observation, Patch, PatchOp, Path, Row, Step, Stored, mask,
+    Catalog as _, DriftedProperty, Json, Object, Observation, Patch, PatchOp, Path, Row, Segment, Step,
+    Stored, TypeRules, mask,
 };
 use formwork_planner::{
-    DriftRules, IgnoredChanges, OwnObjects, UndeclaredChange, UndeclaredChanges, added_values, baseline_in,
-    baseline_marks, reverted_objects, undeclared_changes, with_baseline, with_values,
+    DriftRules, IgnoredChanges, OwnObjects, UndeclaredChange, added_values, baseline_in, baseline_marks,
+    reverted_objects, reverted_properties, secret_paths, undeclared_changes, with_baseline, with_values,
 };
 use formwork_services::services::Services;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The undeclared values of a row's object that differ from their baseline, unless they are ignored or the objects of
-/// `others` account for them.
-pub fn undeclared_drift(
-    services: &Services,
-    row: &Row,
-    live: &Stored,
-    others: &[Row],
-) -> Vec<UndeclaredChange> {
-    unexplained(services, row, live, &OwnObjects::new(others))
-}
-
-/// Like [`undeclared_drift`], for many rows with the same others.
+/// The undeclared values of a row's object that differ from their baseline, unless they are ignored or our `own` objects
+/// account for them.
 pub(crate) fn unexplained(
     services: &Services,
     row: &Row,
@@ -62,7 +53,10 @@ pub(super) fn with_rules(
     live: &Stored,
     compare: impl FnOnce(&DriftRules<'_>, &Stored) -> Vec<UndeclaredChange>,
 ) -> Vec<UndeclaredChange> {
-    let Some(object) = row.current.as_ref().filter(|object| object.echo != *live) else { return Vec::new() };
+    // A sync's read has marks too, so it may equal a response that has drift.
+    let Some(object) = row.current.as_ref().filter(|object| *baseline_in(&object.echo) != *live) else {
+        return Vec::new();
+    };
     let Some(rules) = services.catalog.get(&object.type_name).filter(|rules| !rules.abilities().data_source)
     else {
         return Vec::new();
@@ -93,17 +87,30 @@ pub(crate) fn shown_changes(
     }
     let states = [&object.echo, live]
         .map(|state| shown_attributes(&Object { echo: state.clone(), ..object.clone() }, &services.catalog));
+    let rules = services.catalog.get(&object.type_name);
     let shown = |UndeclaredChange { path, was, is }| {
         if let Some((address, [])) = inner_path(&path).filter(|_| is.is_null()) {
             let was = shown_inner_attributes(&object.echo, address, services.catalog.hints());
             return DriftChange { path, was, is: None };
         }
-        let is_secret = states.iter().any(|state| path.get(state) == Some(&mask()));
+        let is_secret = states.iter().any(|state| path.get(state) == Some(&mask()))
+            || rules.as_deref().is_some_and(|rules| has_unsent_secret(rules, &path, [&was, &is]));
         let [was, is] =
             [was, is].map(|value: Json| (!value.is_null()).then(|| if is_secret { mask() } else { value }));
         DriftChange { path, was, is }
     };
     changes.into_iter().map(shown).collect()
+}
+
+/// Whether the schema makes a part of some values secret. A read conceals only the secrets that were sent, except that of a
+/// provider which plans.
+fn has_unsent_secret(rules: &dyn TypeRules, path: &Path, values: [&Json; 2]) -> bool {
+    let Some(Segment::Key(name)) = path.segments().first().filter(|_| !rules.abilities().plans) else {
+        return false;
+    };
+    let within = rules.schema().property(name).and_then(|property| property.within.as_deref());
+    within.is_some_and(|within| within.has(&|hint| hint.opaque))
+        || values.into_iter().any(|value| !secret_paths(rules, path, value).is_empty())
 }
 
 /// A sync's read with the baseline of its undeclared drift, so that the state alone tells what the sync has found.
@@ -151,14 +158,13 @@ pub(crate) fn reverted_drift(
         return Vec::new();
     };
     if services.catalog.is_group(&object.type_name) {
-        let changes = undeclared_drift(services, row, properties, &[]);
+        let changes = unexplained(services, row, properties, &OwnObjects::default());
         return reverted_objects(&changes, &under_old_addresses(step, patch));
     }
     let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
     let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), properties, &object.echo));
     let properties = quiet.as_ref().unwrap_or(properties);
-    let changes = UndeclaredChanges::new(rules.schema(), rules.capabilities(), object, properties);
-    changes.map(|changes| changes.reverted_by(patch, declared)).unwrap_or_default()
+    reverted_properties(rules.schema(), rules.capabilities(), object, properties, patch, declared)
 }
 
 /// A step's patch with the addresses that the objects of its group have before it, and under which they were read.
