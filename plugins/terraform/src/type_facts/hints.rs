@@ -87,6 +87,11 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             hints.add_moved_by_service(type_name, &entry.fact.attributes);
         }
     }
+    for entry in FACTS.cleared_by_empty_block.entries() {
+        for type_name in own(&entry.types) {
+            hints.add_cleared_by_empty_block(type_name, &entry.fact.attributes);
+        }
+    }
     for entry in FACTS.unseen_data.entries() {
         for type_name in own(&entry.types).into_iter().chain(entry.types.iter().map(str::to_owned)) {
             hints.add_unseen_data(type_name);

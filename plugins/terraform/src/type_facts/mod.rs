@@ -107,6 +107,8 @@ pub(crate) struct TypeFacts {
     content_attributes: Section<ContentAttribute>,
     /// The settable attributes that change without anyone's edit. Dots join the names of nested ones. All entries for a type hold.
     moved_by_service: Section<Attributes>,
+    /// The lists of blocks in which one empty block means that there are none.
+    cleared_by_empty_block: Section<Attributes>,
     /// The top-level attributes that name a file of which only the content is sent.
     uploads: Section<hints::Upload>,
     /// The types that must be read before a delete if they have stages other than the standard one.

@@ -30,6 +30,7 @@ pub struct PluginHints {
     content_attributes: BTreeMap<String, ContentAttribute>,
     uploads: BTreeMap<String, String>,
     moved_by_service: BTreeMap<String, BTreeSet<String>>,
+    empty_blocks: BTreeMap<String, Vec<String>>,
     extracts: BTreeMap<TypeName, Vec<ExtractHint>>,
     /// By the type of the parts.
     inline_parts: BTreeMap<TypeName, InlineParts>,
@@ -96,6 +97,16 @@ impl PluginHints {
 
     fn moved_properties(&self, type_name: &str) -> impl Iterator<Item = &String> {
         self.moved_by_service.get(type_name).into_iter().flatten()
+    }
+
+    /// Records lists of blocks that only one empty block clears, because their provider takes an empty list for an omitted one.
+    pub fn add_cleared_by_empty_block(&mut self, type_name: String, properties: &[String]) {
+        self.empty_blocks.entry(type_name).or_default().extend_from_slice(properties);
+    }
+
+    /// Whether [only an empty block clears](Self::add_cleared_by_empty_block) the list at a path of a type's objects.
+    pub fn is_cleared_by_empty_block(&self, type_name: &str, path: &Path) -> bool {
+        self.empty_blocks.get(type_name).is_some_and(|properties| properties.contains(&path.to_string()))
     }
 
     /// Records the property of a type that names a file of which only the content is sent. Its plugin can therefore be given

@@ -125,6 +125,44 @@ local ssh = new security_group_rule.GroupRule {
 }
 
 #[test]
+fn a_named_force_removes_an_inline_policy_and_a_route_that_were_added_by_hand() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let header = r##"import "@tfaws/tfaws.pkl"
+import "@tfaws/iam/role.pkl"
+import "@tfaws/internet/gateway.pkl"
+import "@tfaws/route/route.pkl"
+import "@tfaws/route/table.pkl"
+import "@tfaws/vpc/vpc.pkl"
+local settings = new tfaws.Config { region = "us-east-1" }
+local worker = new role.Role {
+  label = "worker"; name = "worker"
+  assumeRolePolicy = #"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"Service":"ec2.amazonaws.com"}}]}"#
+}
+local network = new vpc.Vpc { label = "network"; cidrBlock = "10.0.0.0/16" }
+local door = new gateway.Gateway { label = "door"; vpcId = network.res.id }
+local routes = new table.Table { label = "routes"; vpcId = network.res.id }
+local outbound = new route.Route {
+  label = "outbound"; routeTableId = routes.res.id; destinationCidrBlock = "0.0.0.0/0"; gatewayId = door.res.id
+}"##;
+    let Some(stack) = Stack::new("aws", &moto.variables(), header) else { return };
+    stack.apply(0, "worker; network; door; routes; outbound");
+    let find =
+        "table = next(t for t in aws('ec2').describe_route_tables()['RouteTables'] if len(t['Routes']) > 1)";
+    let add = "aws('ec2').create_route(RouteTableId=table['RouteTableId'], DestinationCidrBlock='8.8.8.0/24', \
+               GatewayId=table['Routes'][1]['GatewayId'])\n\
+               aws('iam').put_role_policy(RoleName='worker', PolicyName='all', PolicyDocument=json.dumps(\
+               {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': '*', 'Resource': '*'}]}))";
+    moto.python(&format!("{find}\n{add}")).unwrap();
+
+    stack.run(0, "apply --yes --force=worker --force=routes");
+    let list = "print([route['DestinationCidrBlock'] for route in table['Routes']], \
+                aws('iam').list_role_policies(RoleName='worker')['PolicyNames'])";
+    let left = moto.python(&format!("{find}\n{list}")).unwrap();
+    assert_eq!(left.trim(), "['10.0.0.0/16', '0.0.0.0/0'] []");
+    stack.run(0, CHECK);
+}
+
+#[test]
 fn a_new_value_of_a_secret_is_drift_unless_it_is_ignored_or_our_own() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"

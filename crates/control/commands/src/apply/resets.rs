@@ -5,7 +5,8 @@
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Expr, Observation, Patch, Path, Plan, Row, Step, with_value,
+    Action, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Patch, Path, Plan, PluginHints, Row,
+    Step, with_value,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::patches::patches_of;
@@ -14,6 +15,7 @@ use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_forma_model::Forma;
 use formwork_planner::{UndeclaredChange, added_values};
 use formwork_services::error::ControlError;
+use serde_json::json;
 
 /// Adjusts the declarations that `--force` names, and returns a warning for each value that it accepts.
 ///
@@ -61,7 +63,7 @@ pub(super) async fn end_forced_drift(
                 resource.handling.recorded.get_or_insert_default().removed.push(change.path);
                 continue;
             }
-            if !is_declared && !is_group && reset(planner, caller, key, &change, input).await? {
+            if !is_declared && !is_group && reset(planner, caller, key, &row, &change, input).await? {
                 continue;
             }
             let message = format!(
@@ -86,14 +88,43 @@ async fn reset(
     planner: &FormaPlanner,
     caller: &AuthorisedCaller,
     key: &ResourceKey,
-    UndeclaredChange { path, was, .. }: &UndeclaredChange,
+    row: &Row,
+    change: &UndeclaredChange,
     input: &mut FormaPlanInput,
 ) -> Result<bool, ControlError> {
-    let Some(resource) = declaration(&mut input.desired, key).filter(|_| !was.is_null()) else {
-        return Ok(false);
-    };
+    for value in earlier_forms(planner.services.catalog.hints(), row.type_name.as_str(), change) {
+        if send_once(planner, caller, key, &change.path, value, input).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The ways to declare a change's earlier value, in the order in which they are tried.
+fn earlier_forms(hints: &PluginHints, type_name: &str, change: &UndeclaredChange) -> Vec<Json> {
+    let had_no_elements = change.was.as_array().is_none_or(Vec::is_empty);
+    if had_no_elements && hints.is_cleared_by_empty_block(type_name, &change.path) {
+        return vec![json!([{}])];
+    }
+    // A read may fill unset members with empty strings that the provider rejects, as in a table's routes.
+    let mut forms = vec![change.was.clone(), change.declarable_baseline()];
+    forms.retain(|form| !form.is_null());
+    forms.dedup();
+    forms
+}
+
+/// Makes a declaration send a value without recording it, if an update then sets it.
+async fn send_once(
+    planner: &FormaPlanner,
+    caller: &AuthorisedCaller,
+    key: &ResourceKey,
+    path: &Path,
+    value: Json,
+    input: &mut FormaPlanInput,
+) -> Result<bool, ControlError> {
+    let Some(resource) = declaration(&mut input.desired, key) else { return Ok(false) };
     let unadjusted = resource.clone();
-    resource.properties = with_value(&resource.properties, path, Some(Expr::Plain(was.clone())));
+    resource.properties = with_value(&resource.properties, path, Some(Expr::Plain(value)));
     resource.handling.recorded.get_or_insert_default().sent.push((path.clone(), None));
     let is_reset = match planner.consulted_plan(caller, input).await {
         Ok(trial) => updates(&steps_of(&trial.plan, key), path),
@@ -146,4 +177,31 @@ fn kept_row<'r>(steps: &[&Step], rows: &'r [Row]) -> Option<&'r Row> {
 
 fn steps_of<'p>(plan: &'p Plan, key: &ResourceKey) -> Vec<&'p Step> {
     plan.steps.iter().filter(|step| key_of(step) == *key).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn forms(property: &str, was: Json) -> Json {
+        let mut hints = PluginHints::default();
+        hints.add_cleared_by_empty_block("Role".to_owned(), &["policies".to_owned()]);
+        let change = UndeclaredChange { path: Path::of([property]), was, is: json!([{ "name": "by-hand" }]) };
+        earlier_forms(&hints, "Role", &change).into()
+    }
+
+    #[test]
+    fn an_empty_block_is_sent_only_where_it_means_none() {
+        assert_eq!(forms("policies", Json::Null), json!([[{}]]));
+        assert_eq!(forms("policies", json!([])), json!([[{}]]));
+        assert_eq!(forms("policies", json!([{ "name": "own" }])), json!([[{ "name": "own" }]]));
+        assert_eq!(forms("rules", json!([])), json!([[]]));
+        assert_eq!(forms("rules", Json::Null), json!([]));
+    }
+
+    #[test]
+    fn a_value_is_tried_as_it_was_read_and_then_without_empty_members() {
+        let read = json!([{ "gateway": "a", "peer": "", "port": 0 }]);
+        assert_eq!(forms("routes", read.clone()), json!([read, [{ "gateway": "a", "port": 0 }]]));
+    }
 }

@@ -88,13 +88,14 @@ impl UndeclaredChange {
         without(&self.is, is_blank)
     }
 
+    /// The earlier value as a source would declare it.
+    pub fn declarable_baseline(&self) -> Json {
+        without(&self.was, is_blank)
+    }
+
     /// Whether a value that is declared at its path has the change.
     pub fn is_kept_by(&self, declared: &Planned) -> bool {
-        keeps_changes(
-            &without(&self.was, is_blank),
-            &self.declarable(),
-            &without(&declared.masked(), is_blank),
-        )
+        keeps_changes(&self.declarable_baseline(), &self.declarable(), &without(&declared.masked(), is_blank))
     }
 }
 
