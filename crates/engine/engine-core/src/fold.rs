@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, Certainty, EditRole, Entry, Failure, IntentKind, JournalEntry, NativeId, Object,
     OperationErrorCode, Outcome, Path, Plan, Row, RowId, RowStatus, Step, StepId,
 };
-use formwork_planner::{PatchMark, note_attempt, with_values, without_baseline};
+use formwork_planner::{PatchMark, with_values, without_baseline};
 
 /// Applies an entry to a row, and returns whether the row changed. The store updates the row's revision.
 /// `minted` holds the ids of the plan's new rows, from the journal's `started` entry.
@@ -19,10 +19,6 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
                 add_references(row, step, minted);
                 if step.action == Action::Create && row.current.is_none() {
                     copy_patch_mark(row, step);
-                }
-                let is_run = intent.kind == IntentKind::Update && plan.is_group(&step.type_name);
-                if let Some(object) = row.current.as_mut().filter(|_| is_run) {
-                    note_attempt(step, object);
                 }
             }
             row.intent = Some((**intent).clone());

@@ -26,7 +26,7 @@ use super::workspace::{PLAN, Workspace};
 use crate::failure::Failure;
 use formwork_core_model::group::LogLine;
 use formwork_core_model::reserved::LOG;
-use formwork_model::module_call::{APPROVED, Approved, DECIDED, Decided};
+use formwork_model::module_call::{APPROVED, Approved, DECIDED, Decided, RESOURCES};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Path, Secret};
 use formwork_plugin::{Operation, Private, ProgressResult, WithPrivate};
 use parking_lot::Mutex;
@@ -406,9 +406,10 @@ impl Runner {
         };
         drop(turn);
         self.0.proxies.renew();
-        let Job { id, mut record, root, workspace, call, .. } = job;
+        let Job { id, mut record, root, workspace, call, creates, .. } = job;
         if outcome.is_ok() {
             record.stored.clear_doubts();
+            record.stored.attempted = None;
             if let Some((module, call)) = root.module.zip(call) {
                 record.stored.call = Some(call);
                 // The objects that a partial run left out may still have earlier secrets.
@@ -427,6 +428,9 @@ impl Runner {
                 let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
                 record.stored.keep_read_arguments(&exchanges, &root.secrets, &self.0.providers);
             }
+        } else {
+            let left = record.stored.response(&self.0.providers);
+            creates.lock().note_failure(&left[RESOURCES], &mut record.stored);
         }
         record.outcome = Some(outcome.map_err(|failure| failure.to_string()));
         record.stored.saves += 1;
@@ -674,7 +678,8 @@ fn end_log(log: &mut RunLog, report: &Report, root: &Root, stored: &CallState) {
 }
 
 /// The first record of a run.
-fn record(request: &Request<'_>, stored: CallState) -> Record {
+fn record(request: &Request<'_>, mut stored: CallState) -> Record {
+    stored.attempted.get_or_insert_default();
     Record {
         operation: request.operation,
         continues: Vec::new(),

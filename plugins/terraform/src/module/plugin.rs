@@ -13,7 +13,7 @@ use super::proxy::{self, Sharing};
 use super::root::working_directory;
 use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::{CallState, public_texts};
-use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, workspace};
+use super::{LONGEST_RUN, TYPE, as_is, edited_files, identity, watched, workspace};
 use crate::bridge::scope::or_address;
 use crate::directory::Directory;
 use crate::failure::Failure;
@@ -391,6 +391,7 @@ impl ResourcePlugin for Runner {
                     let before = before.map(|before| before.attributes()).unwrap_or_default();
                     self.add_unwatched(&stored, &before, &mut properties);
                     self.add_declared(&stored, &mut properties);
+                    watched::add_attempted(&stored, &mut properties);
                 }
                 for address in unwritten {
                     properties[UNWRITTEN]["resources"][address] = true.into();

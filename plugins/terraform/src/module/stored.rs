@@ -64,6 +64,10 @@ pub(super) struct CallState {
     /// The objects that it planned to create and that are not in the state, until `unsaved` is known to be complete.
     #[serde(default)]
     pub(super) pending: BTreeSet<String>,
+    /// The objects that runs have begun to change since the last one that succeeded; `None` if there was no such run. Each has
+    /// the redacted attributes that it was left with, or null if its change did not end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) attempted: Option<BTreeMap<String, Json>>,
     /// The resources, without keys, whose objects a destroy leaves. That holds even if the module is not installed then.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept_on_destroy: BTreeSet<String>,
@@ -139,6 +143,7 @@ impl CallState {
             saves: 0,
             unsaved: BTreeMap::new(),
             pending: BTreeSet::new(),
+            attempted: None,
             kept_on_destroy: BTreeSet::new(),
             edited: BTreeSet::new(),
             providers: BTreeMap::new(),

@@ -1,4 +1,5 @@
-//! Follows the creates of a run, to know which objects a kill would leave outside the state. Nothing here does I/O.
+//! Follows a run, to know which objects a kill would leave outside the state, and which ones it has begun to change. Nothing
+//! here does I/O.
 
 use super::inner_address;
 use super::stored::CallState;
@@ -16,6 +17,8 @@ pub(super) struct Creates {
     begun: BTreeMap<String, Option<String>>,
     /// Those that the user says exist, with their ids.
     adopted: BTreeMap<String, String>,
+    /// The objects that the program has begun to change in any way, each with whether it has finished.
+    changed: BTreeMap<String, bool>,
     /// How many changes of any kind the program has said it begins.
     pub(super) starts: usize,
 }
@@ -30,7 +33,7 @@ impl Creates {
     ) -> Self {
         planned.retain(|address| !is_state_only(address));
         let before = stored.attributes();
-        Self { saved: before.clone(), before, planned, begun: BTreeMap::new(), adopted, starts: 0 }
+        Self { saved: before.clone(), before, planned, begun: BTreeMap::new(), adopted, changed: BTreeMap::new(), starts: 0 }
     }
 
     /// Records a line that the program printed.
@@ -39,10 +42,11 @@ impl Creates {
         let starts = event["type"] == "apply_start";
         self.starts += usize::from(starts);
         let address = inner_address(hook["resource"]["addr"].as_str().unwrap_or_default());
-        if (starts || event["type"] == "apply_complete")
-            && hook["action"] != "delete"
-            && self.planned.contains(address)
-        {
+        if !starts && event["type"] != "apply_complete" {
+            return;
+        }
+        self.changed.insert(address.to_owned(), !starts);
+        if hook["action"] != "delete" && self.planned.contains(address) {
             let id = if !starts && hook["id_key"] == "id" { hook["id_value"].as_str() } else { None };
             self.begun.insert(address.to_owned(), id.map(str::to_owned));
         }
@@ -69,8 +73,20 @@ impl Creates {
         })
     }
 
-    /// Lists in `stored` the objects that are not saved. Returns whether that changed anything.
+    /// Records in `stored` the attributes that a failed run has `left` in the objects whose changes it has finished.
+    pub(super) fn note_failure(&self, left: &Json, stored: &mut CallState) {
+        let finished = self.changed.iter().filter(|(_, is_finished)| **is_finished);
+        let attributes = finished.map(|(address, _)| (address.clone(), left[address].clone()));
+        stored.attempted.get_or_insert_default().extend(attributes);
+    }
+
+    /// Lists in `stored` the objects that are attempted, and those that are not saved. Returns whether the latter have changed.
     pub(super) fn update(&self, stored: &mut CallState) -> bool {
+        // The program does not say that it begins to move or to forget an object.
+        let removed = self.before.keys().filter(|address| !self.saved.contains_key(*address));
+        let attempted = self.changed.keys().chain(removed).map(|address| (address.clone(), Json::Null));
+        stored.attempted.get_or_insert_default().extend(attempted);
+
         let adopted = self.adopted.iter().filter(|(address, _)| !self.saved.contains_key(*address));
         let begun = self.begun.clone().into_iter().filter(|(address, _)| !self.is_saved(address));
         let unsaved: BTreeMap<_, _> =
@@ -112,6 +128,24 @@ mod tests {
     fn event(kind: &str, address: &str, id: Option<&str>) -> Json {
         let resource = json!({ "addr": format!("module.this.{address}") });
         json!({ "type": kind, "hook": { "resource": resource, "action": "create", "id_key": "id", "id_value": id } })
+    }
+
+    #[test]
+    fn a_failed_run_lists_only_the_objects_that_it_began_to_change() {
+        let before = state(&[("unreached", "1"), ("broken", "2"), ("forgotten", "3")]);
+        let mut creates = Creates::new(&before, BTreeSet::new(), BTreeMap::new());
+        creates.note(&event("apply_start", "a_b.new", None));
+        creates.note(&event("apply_complete", "a_b.new", Some("4")));
+        creates.note(&event("apply_start", "a_b.broken", None));
+        creates.note(&event("apply_errored", "a_b.broken", None));
+        let mut stored = state(&[("unreached", "1"), ("broken", "2"), ("new", "4")]);
+        creates.note_saved(&stored);
+        creates.update(&mut stored);
+        creates.note_failure(&json!(stored.attributes()), &mut stored);
+        assert_eq!(
+            json!(stored.attempted),
+            json!({ "a_b.broken": null, "a_b.forgotten": null, "a_b.new": { "id": "4" } })
+        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use super::stored::CallState;
 use super::workspace::Workspace;
 use crate::schema::{AttributeKind, Block};
 use crate::state_file::without_keys;
-use formwork_core_model::reserved::{DECLARED_ATTRIBUTES, UNWATCHED};
+use formwork_core_model::reserved::{ATTEMPTED, DECLARED_ATTRIBUTES, UNWATCHED};
 use formwork_hcl::{Configuration, Dialect, TopLevelBlock, literal};
 use formwork_model::Json;
 use formwork_model::module_call::{RESOURCES, type_in};
@@ -109,6 +109,13 @@ fn printed_outputs(block: &Json, depth: usize) -> Vec<String> {
         outputs.extend(printed_outputs(inner, depth - 1).iter().map(|path| format!("{name}.{path}")));
     }
     outputs
+}
+
+/// Adds to a read the objects that unfinished runs have begun to change. One that a state edit has taken away since is not missed.
+pub(super) fn add_attempted(stored: &CallState, properties: &mut Json) {
+    let Some(mut attempted) = stored.attempted.clone() else { return };
+    attempted.retain(|address, _| !stored.edited.contains(address));
+    properties[ATTEMPTED] = json!(attempted);
 }
 
 impl Runner {

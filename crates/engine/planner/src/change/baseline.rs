@@ -6,16 +6,19 @@
 use super::declared::is_empty;
 use super::ignored::edited;
 use super::with_values;
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, inner_path};
+use formwork_core_model::group::{RESOURCES, inner_path};
 use formwork_core_model::reserved::{ATTEMPTED, BASELINE};
-use formwork_core_model::{
-    Certainty, Json, Object, Patch, Path, Planned, Segment, Step, Stored, canonical, same,
-};
+use formwork_core_model::{Json, Path, Segment, Stored, canonical, same};
 use std::borrow::Cow;
 
 /// The values that a response's marks stand for. Null is no value.
 pub fn baseline_marks(response: &Stored) -> Vec<(Path, Stored)> {
-    entries(response, BASELINE)
+    let key = |escaped: &str| Segment::Key(escaped.replace("~1", "/").replace("~0", "~").into());
+    let members = response.at(&Path::of([BASELINE])).and_then(|marks| marks.members()).unwrap_or_default();
+    members
+        .into_iter()
+        .map(|(pointer, value)| (pointer.split('/').skip(1).map(key).collect(), value))
+        .collect()
 }
 
 /// A response with the values of its marks in place of its own.
@@ -26,7 +29,8 @@ pub fn baseline_in(response: &Stored) -> Cow<'_, Stored> {
 
 /// A response with marks that give it another baseline at some paths, which consist of keys.
 pub fn with_baseline(response: &Stored, values: &[(Path, Stored)]) -> Stored {
-    with_entries(response, BASELINE, values)
+    let mark = |(path, value): &(Path, Stored)| (Path::of([BASELINE, path.pointer().as_str()]), value.clone());
+    with_values(response, &values.iter().map(mark).collect::<Vec<_>>())
 }
 
 /// A response without the marks at or below the selected paths.
@@ -36,72 +40,31 @@ pub fn without_baseline(response: &Stored, is_selected: impl Fn(&Path) -> bool) 
     with_baseline(&without_member(response, BASELINE), &marks)
 }
 
-/// The entries of a member that has values by their JSON pointers.
-fn entries(response: &Stored, member: &str) -> Vec<(Path, Stored)> {
-    let key = |escaped: &str| Segment::Key(escaped.replace("~1", "/").replace("~0", "~").into());
-    let members = response.at(&Path::of([member])).and_then(|entries| entries.members()).unwrap_or_default();
-    members
-        .into_iter()
-        .map(|(pointer, value)| (pointer.split('/').skip(1).map(key).collect(), value))
-        .collect()
-}
-
-fn with_entries(response: &Stored, member: &str, values: &[(Path, Stored)]) -> Stored {
-    let entry = |(path, value): &(Path, Stored)| (Path::of([member, path.pointer().as_str()]), value.clone());
-    with_values(response, &values.iter().map(entry).collect::<Vec<_>>())
-}
-
 pub(super) fn without_member(response: &Stored, member: &str) -> Stored {
     let path = Path::of([member]);
     if response.at(&path).is_some() { edited(response, vec![(path, None)]) } else { response.clone() }
 }
 
-/// Notes in a group's response what an update is about to change, so that a run which fails excuses only that. Each entry is
-/// a planned value, or null for any value. After an earlier run that has left no such note, everything stays excused.
-pub fn note_attempt(step: &Step, object: &mut Object) {
-    let is_noted = object.echo.at(&Path::of([ATTEMPTED])).is_some();
-    if object.certainty != Certainty::Certain && !is_noted {
-        return;
-    }
-    let mut planned = Vec::new();
-    if !matches!(step.patch, Patch::Final(_)) {
-        planned.push((Path::root(), Stored::default()));
-    }
-    for change in GroupChanges::decode(step).objects {
-        let path = Path::of([RESOURCES, change.moved_from.unwrap_or(change.address)]);
-        if change.action != InnerAction::Update || change.moved_from.is_some() {
-            planned.push((path.key(GONE), Stored::default()));
-        }
-        for attribute in change.attributes {
-            let [Segment::Key(name), rest @ ..] = attribute.path else { continue };
-            let value = attribute.after.and_then(Planned::as_plain).filter(|_| rest.is_empty());
-            let scalar = value.filter(|value| !value.is_array() && !value.is_object());
-            planned.push((path.key(&**name), scalar.cloned().unwrap_or_default().into()));
+/// A group's baseline, with the objects that its unfinished runs have created. The `read` has them as those runs left them.
+pub(super) fn with_created(baseline: &Stored, read: &Stored) -> Stored {
+    let attempted = read.at(&Path::of([ATTEMPTED])).and_then(|all| all.members()).unwrap_or_default();
+    let mut created = Vec::new();
+    for (address, left) in attempted {
+        let path = Path::of([RESOURCES, &*address]);
+        if baseline.at(&path).is_none() && !left.masked().is_null() {
+            created.push((path, left));
         }
     }
-    let mut noted =
-        if object.certainty == Certainty::Certain { Vec::new() } else { entries(&object.echo, ATTEMPTED) };
-    for (path, value) in planned {
-        // Either of two runs may have set its value.
-        let is_disputed = noted.iter().any(|(other, earlier)| *other == path && *earlier != value);
-        noted.push((path, if is_disputed { Stored::default() } else { value }));
-    }
-    let cleared = with_values(&object.echo, &[(Path::of([ATTEMPTED]), Stored::empty_object())]);
-    object.echo = with_entries(&cleared, ATTEMPTED, &noted);
+    with_values(baseline, &created)
 }
 
-/// The key of the note that a run may remove an object from its address.
-const GONE: &str = "$gone";
-
-/// Whether a run that has not ended well may have given an attribute of a group's object its live value, or removed the
-/// object.
-pub(super) fn is_attempted(object: &Object, path: &Path, live: &Json) -> bool {
-    let Some(noted) = object.echo.at(&Path::of([ATTEMPTED])) else { return true };
-    let is_whole = inner_path(path).is_some_and(|(_, within)| within.is_empty());
-    let path = if is_whole { path.key(GONE) } else { path.segments().iter().take(3).cloned().collect() };
-    let value_at = |path: &Path| noted.at(&Path::of([path.pointer().as_str()])).map(|value| value.masked());
-    value_at(&Path::root()).is_some()
-        || value_at(&path).is_some_and(|planned| planned.is_null() || is_equivalent(&planned, live))
+/// Whether a group's unfinished runs excuse a change at a path, because they began to change its object. One that they have
+/// [created](with_created) has a baseline instead. If the `read` does not list the objects, all are excused.
+pub(super) fn is_attempted(response: &Stored, read: &Stored, path: &Path) -> bool {
+    let Some(attempted) = read.at(&Path::of([ATTEMPTED])) else { return true };
+    inner_path(path).is_some_and(|(address, _)| {
+        attempted.at(&Path::of([address])).is_some() && response.at(&Path::of([RESOURCES, address])).is_some()
+    })
 }
 
 /// Whether two values differ only in the order of elements, in empty members, or in the formatting of JSON documents.

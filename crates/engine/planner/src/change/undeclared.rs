@@ -3,7 +3,7 @@
 //! A value has drifted if it differs from its [baseline](baseline_in), and none of our [own objects](OwnObjects) accounts
 //! for that.
 
-use super::baseline::{baseline_in, is_attempted, is_equivalent};
+use super::baseline::{baseline_in, is_attempted, is_equivalent, with_created};
 use super::changed_secrets::changed_inner_secrets;
 use super::declared::{elements, is_digest, members_named, without_ignored};
 use super::ignored::IgnoredChanges;
@@ -16,6 +16,7 @@ use formwork_core_model::{
     Certainty, Json, NestedHints, NestedKey, Object, Path, PluginHints, PropertySchema, Row, Schema, Segment,
     Stored, TypeCapabilities, mask, omits_secret,
 };
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// The facts about a type that decide which of its values can drift.
@@ -54,7 +55,7 @@ pub fn undeclared_changes(
 ) -> Vec<UndeclaredChange> {
     let Some(object) = &row.current else { return Vec::new() };
     let mut changes = differences(rules, object, live);
-    changes.retain(|change| !is_unfinished(rules.is_group, row, &change.path, &change.is));
+    changes.retain(|change| !is_unfinished(rules.is_group, row, &change.path, live));
     if changes.is_empty() || !rules.is_group && !may_be_shared(rules.hints, object) {
         return changes;
     }
@@ -85,17 +86,20 @@ pub fn undeclared_changes(
     changes
 }
 
-/// Whether a write that has not ended well may have made a change. In a group, only what the run was to change counts.
-fn is_unfinished(is_group: bool, row: &Row, path: &Path, live: &Json) -> bool {
+/// Whether a write that has not ended well may have made a change. In a group, only the objects that a run began to change count.
+fn is_unfinished(is_group: bool, row: &Row, path: &Path, live: &Stored) -> bool {
     row.current.as_ref().is_some_and(|object| {
         let is_settled = object.certainty == Certainty::Certain && row.intent.is_none() && !row.is_unready();
-        !is_settled && (!is_group || is_attempted(object, path, live))
+        !is_settled && (!is_group || is_attempted(&object.echo, live, path))
     })
 }
 
 /// The settable values that differ from their baseline, whoever has changed them.
 pub fn differences(rules: &DriftRules<'_>, object: &Object, live: &Stored) -> Vec<UndeclaredChange> {
-    let baseline = baseline_in(&object.echo);
+    let mut baseline = baseline_in(&object.echo);
+    if rules.is_group && object.certainty != Certainty::Certain {
+        baseline = Cow::Owned(with_created(&baseline, live));
+    }
     if !rules.capabilities.read || *baseline == *live {
         return Vec::new();
     }

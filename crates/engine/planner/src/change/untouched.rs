@@ -73,10 +73,14 @@ impl StepResult<'_> {
         let Self { rules, step, earlier, result, .. } = *self;
         let changes = GroupChanges::decode(step).objects;
         let before = Object { sent: result.sent.clone(), echo: self.readdressed(), ..earlier.clone() };
-        // Only a read says which attributes do not count.
-        let unwatched = Path::of([UNWATCHED]);
-        let seen = step.before.as_ref().and_then(|seen| seen.at(&unwatched));
-        let after = with_values(&result.echo, &Vec::from_iter(seen.map(|paths| (unwatched, paths))));
+        // Only a read says which attributes do not count, and which objects an unfinished run has created.
+        let reported = |name: &str| {
+            let path = Path::of([name]);
+            let report = step.before.as_ref()?.at(&path)?;
+            Some((path, report))
+        };
+        let reports: Vec<_> = [UNWATCHED, ATTEMPTED].into_iter().filter_map(reported).collect();
+        let after = with_values(&result.echo, &reports);
         let mut kept = Vec::new();
         for change in differences(rules, &before, &after) {
             let is_written = match inner_path(&change.path).filter(|_| rules.is_group) {
@@ -84,7 +88,7 @@ impl StepResult<'_> {
                 Some((address, _)) => changes.iter().any(|object| object.address == address),
                 None => self.has_written,
             };
-            if !self.is_set_by_step(&change.path, &change.is) && (!is_written || self.was_there(&change.path))
+            if !self.is_set_by_step(&change.path) && (!is_written || self.was_there(&change.path))
             {
                 kept.push((change.path, change.was.into()));
             }
@@ -113,7 +117,7 @@ impl StepResult<'_> {
     }
 
     /// Whether the declaration, the step's patch or an unfinished earlier write is responsible for the value at a path.
-    fn is_set_by_step(&self, path: &Path, live: &Json) -> bool {
+    fn is_set_by_step(&self, path: &Path) -> bool {
         let Self { rules, step, earlier, result, .. } = *self;
         let is_patched = matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|change| overlap(&change.path, path)));
         let is_certain = earlier.certainty == Certainty::Certain;
@@ -128,7 +132,7 @@ impl StepResult<'_> {
         is_patched
             || is_secret
             || is_applied && is_declared(&self.declared, address, name)
-            || !is_certain && is_attempted(earlier, path, live)
+            || !is_certain && step.before.as_ref().is_none_or(|read| is_attempted(&earlier.echo, read, path))
     }
 
     /// Whether the value in the response is one that the object had before the write.

@@ -81,15 +81,21 @@ async fn a_forced_replacement_overwrites_changed_content() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_run_excuses_only_what_it_was_to_change() {
+async fn a_failed_run_excuses_only_the_objects_that_it_began_to_change() {
     let call = |zone: &str, value: &str| json!({ "call": { "name": "app", "zone": zone, "value": value } });
     let scene = Scene::with(&call("east", "works")).await;
     assert!(scene.apply(&call("west", "unfinished")).await.is_some());
-    let set_objects =
-        |objects: Json| scene.provider.cloud().objects.values_mut().next().unwrap()["resources"] = objects;
-    // The run was to replace the object.
-    set_objects(json!({}));
-    assert!(!drift(&scene).await.has_drifted());
-    set_objects(json!({ "test_thing.this": { "name": "hotfix" } }));
-    assert!(drift(&scene).await.has_drifted());
+    let set = |name: &str, value: Json| scene.provider.cloud().objects.values_mut().next().unwrap()[name] = value;
+    set("resources", json!({ "test_thing.this": { "name": "hotfix" }, "test_thing.new": { "ports": [22] } }));
+    let cases = [
+        (json!({}), true),
+        (json!({ "test_thing.this": null, "test_thing.new": null }), false),
+        // An object that the run has created is compared with what the run left.
+        (json!({ "test_thing.this": null, "test_thing.new": { "ports": [22] } }), false),
+        (json!({ "test_thing.this": null, "test_thing.new": { "ports": [443] } }), true),
+    ];
+    for (attempted, has_drifted) in cases {
+        set("$attempted", attempted.clone());
+        assert_eq!(drift(&scene).await.has_drifted(), has_drifted, "{attempted}");
+    }
 }

@@ -171,7 +171,7 @@ fn row_overwrite(
                 !is_unfinished_patch && is_own_change(row, seen, &change.path)
                     || is_attempted(services, row, seen, &change.path, attempts)
             };
-            // The drift of a group already leaves out what its unfinished runs were to change.
+            // The drift of a group already leaves out the objects that its unfinished runs began to change.
             changes
                 .retain(|change| (is_group || !is_own(change)) && (is_reverted(change) || is_lost(change)));
             is_undeclared = !contents.is_empty() || changes.iter().any(is_reverted);
