@@ -92,6 +92,22 @@ async fn a_dropped_value_without_a_known_default_is_drift_until_it_is_declared()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_dropped_value_stops_an_apply_only_if_somebody_has_changed_it() {
+    let mut deleting = forma(json!({}));
+    deleting["Resources"][0]["Label"] = "other".into();
+    deleting["Resources"][0]["Type"] = "MEM::Store::Reader".into();
+    deleting["Resources"][0]["Properties"]["name"] = "other".into();
+    for losing in [forma(json!({ "zone": "north" })), deleting] {
+        let world = applied(json!({ "zone": "west" })).await;
+        world.apply(forma(json!({}))).await.unwrap();
+        set(&world, "zone", "south".into());
+        assert_eq!(world.apply(losing.clone()).await.unwrap_err().code, ErrorCode::Drifted);
+        set(&world, "zone", "west".into());
+        world.apply(losing).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_ignored_path_that_splits_a_key_is_refused() {
     let world = world().await;
     let mut declared = forma(json!({ "tags": { "example.com/build": "1" } }));

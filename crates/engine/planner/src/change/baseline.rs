@@ -17,6 +17,7 @@ pub fn baseline_marks(response: &Stored) -> Vec<(Path, Stored)> {
     let members = response.at(&Path::of([BASELINE])).and_then(|marks| marks.members()).unwrap_or_default();
     members
         .into_iter()
+        .filter(|(pointer, _)| pointer.starts_with('/'))
         .map(|(pointer, value)| (pointer.split('/').skip(1).map(key).collect(), value))
         .collect()
 }
@@ -38,6 +39,16 @@ pub fn without_baseline(response: &Stored, is_selected: impl Fn(&Path) -> bool) 
     let mut marks = baseline_marks(response);
     marks.retain(|(path, _)| !is_selected(path));
     with_baseline(&without_member(response, BASELINE), &marks)
+}
+
+/// The place of the note that a response's value is Formwork's own: a source declared it, and has then dropped it.
+pub(super) fn own_note(path: &Path) -> Path {
+    Path::of([BASELINE, format!("own{}", path.pointer()).as_str()])
+}
+
+/// Whether a `live` value that differs from its baseline is still the one that a source has dropped.
+pub fn is_own_leftover(response: &Stored, path: &Path, live: &Json) -> bool {
+    response.at(&own_note(path)).is_some() && response.at(path).is_some_and(|own| is_equivalent(&own.masked(), live))
 }
 
 pub(super) fn without_member(response: &Stored, member: &str) -> Stored {

@@ -33,7 +33,7 @@ mod untouched;
 pub use absorb::unabsorbed;
 pub(crate) use added::removing;
 pub use added::{added_values, with_removals};
-pub use baseline::{baseline_in, baseline_marks, with_baseline, without_baseline};
+pub use baseline::{baseline_in, baseline_marks, is_own_leftover, with_baseline, without_baseline};
 pub use changed_secrets::{changed_inner_secrets, changed_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
 pub use content::ContentChange;

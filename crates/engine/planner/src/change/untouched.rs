@@ -1,7 +1,7 @@
 //! Keeps the baseline of the values that a step leaves alone, so that their drift outlasts it.
 
 use super::baseline::{
-    baseline_in, baseline_marks, is_attempted, is_equivalent, with_baseline, without_baseline, without_member,
+    baseline_in, baseline_marks, is_attempted, is_equivalent, own_note, with_baseline, without_baseline, without_member,
 };
 use super::content::keep_applied_content;
 use super::shared::without_parts_of;
@@ -53,6 +53,20 @@ pub fn keep_baseline(
         result.echo = without_baseline(&result.echo, |path| {
             recorded.accepted.iter().any(|accepted| accepted.contains(path))
         });
+    }
+    note_own_values(step, &earlier.echo, &mut result.echo);
+}
+
+/// Notes the marked values that a source has dropped, in this step or before it, and that nobody has changed since.
+fn note_own_values(step: &Step, earlier: &Stored, response: &mut Stored) {
+    for (path, _) in baseline_marks(response) {
+        let note = own_note(&path);
+        let mut dropped = step.recorded.iter().flat_map(|recorded| &recorded.baseline);
+        let is_own = dropped.any(|(other, _)| *other == path) || earlier.at(&note).is_some();
+        let [old, new] = [earlier, &*response].map(|state| state.at(&path).unwrap_or_default().comparable());
+        if is_own && is_equivalent(&old, &new) {
+            *response = with_values(response, &[(note, Stored::Plain(true.into()))]);
+        }
     }
 }
 

@@ -143,10 +143,7 @@ async fn a_rollback_resets_a_default_that_the_source_has_set_and_dropped() {
     bench.succeed(things("web=1")).await;
     assert_eq!(bench.get("web", "tier"), "large");
 
-    // The value that has stayed is drift.
-    let request = RollBack { stack: "app".to_owned(), force: vec!["web".to_owned()], ..rollback_to(good) };
-    let applied = bench.world.control.formae.roll_back(&bench.world.admin, &request).await.unwrap();
-    bench.world.succeeds(&applied.operation.unwrap()).await;
+    bench.roll_back(good).await;
     assert_eq!(bench.get("web", "tier"), "small");
     assert_eq!(bench.warnings(things("web=1")).await, [""; 0]);
     assert_eq!(bench.world.sync().await.changed, 0);

@@ -5,10 +5,10 @@ use crate::observe::drift::ignored_by;
 use crate::observe::drift::undeclared::shown_changes;
 use formwork_core_model::group::{GroupChanges, inner_path};
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Json, Path, Planned, Row, Segment, Step, Stored, Unabsorbed,
+    Action, Amend, Amendment, DriftedProperty, Json, Object, Path, Planned, Row, Segment, Step, Stored, Unabsorbed,
     mask,
 };
-use formwork_planner::{UndeclaredChange, added_values, baseline_in, with_values};
+use formwork_planner::{UndeclaredChange, added_values, baseline_in, is_own_leftover, with_values};
 use formwork_services::services::Services;
 
 /// The changes that a step's declaration does not begin to ignore.
@@ -29,16 +29,20 @@ pub(super) fn unignored<'c>(
     changes.iter().filter(|change| !is_ignored(&change.path)).collect()
 }
 
-/// Whether a step deletes the object with a changed value, or begins to declare another value for it.
-pub(super) fn is_lost_by(step: &Step, sent: &Stored, change: &UndeclaredChange) -> bool {
+/// Whether a step deletes the object with a changed value, or begins to declare another value for it. Nobody's change is
+/// lost with a value that the source itself has left behind.
+pub(super) fn is_lost_by(step: &Step, object: &Object, change: &UndeclaredChange) -> bool {
     let path = &change.path;
+    if is_own_leftover(&object.echo, path, &change.is) {
+        return false;
+    }
     let declared = step.after.as_ref().and_then(|after| change.value_in(after));
     if declared.as_ref().is_some_and(|declared| change.is_kept_by(declared)) {
         return false;
     }
     match step.action {
         Action::Delete { .. } | Action::Replace => true,
-        Action::Update if declared.is_some() && change.value_in(sent).is_none() => final_patch(step)
+        Action::Update if declared.is_some() && change.value_in(&object.sent).is_none() => final_patch(step)
             .is_none_or(|patch| patch.iter().any(|own| own.path.contains(path) || path.contains(&own.path))),
         _ => false,
     }
@@ -81,7 +85,7 @@ pub(crate) fn edits(
         let was_declared = change.value_in(&object.sent).is_some();
         let is_declared = declared.unwrap_or(was_declared);
         let conflict = is_declared && !was_declared;
-        if conflict && !is_lost_by(step, &object.sent, change) {
+        if conflict && !is_lost_by(step, object, change) {
             return None;
         }
         let shown = shown_changes(services, object, live, vec![change.clone()]);
