@@ -1,7 +1,7 @@
 //! The ways in which drift ends that no plan would overwrite: a changed provider default that the source omits.
 
 use crate::Paused;
-use crate::field_hints::{forma, world_over};
+use crate::field_hints::{forma, set, world, world_over};
 use crate::world::World;
 use formwork_control::{ApplyForma, DiffBasis, PlannedForma, PolicyTimers, RequestOptions};
 use formwork_core_model::{Amend, ErrorCode, Json, Unabsorbed};
@@ -88,6 +88,24 @@ async fn a_plan_that_would_lose_it_stops() {
     for losing in [forma(json!({ "zone": "north" })), replacing, deleting] {
         assert_eq!(world.apply(losing).await.unwrap_err().code, ErrorCode::Drifted);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_stops_for_a_value_that_has_replaced_a_secret() {
+    let declared = |tag: &str| {
+        let secret = json!({ "$value": "a-long-secret", "$visibility": "Opaque", "$strategy": "Update" });
+        forma(json!({ "token": secret, "tags": [tag] }))
+    };
+    let world = world().await;
+    world.apply(declared("old")).await.unwrap();
+    set(&world, "$added", json!([{ "path": ["token"], "value": "set-by-hand" }]));
+    let refused = world.apply(declared("new")).await.unwrap_err();
+    assert_eq!(refused.code, ErrorCode::Drifted);
+    assert!(!format!("{refused:?}").contains("set-by-hand"), "{refused:?}");
+
+    // A second manager of the same value has changed nothing.
+    set(&world, "$added", json!([{ "path": ["token"], "value": "a-long-secret" }]));
+    world.apply(declared("new")).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use crate::observe::drift::ignored_by;
 use crate::observe::drift::undeclared::shown_changes;
 use formwork_core_model::group::{GroupChanges, inner_path};
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Json, Object, Path, Planned, Row, Segment, Step, Stored, Unabsorbed,
+    Action, Amend, Amendment, DriftedProperty, Json, Object, Path, Planned, PlannedLeaf, Row, Segment, Step, Stored, Unabsorbed,
     mask,
 };
 use formwork_planner::{UndeclaredChange, added_values, baseline_in, is_own_leftover, with_values};
@@ -46,6 +46,18 @@ pub(super) fn is_lost_by(step: &Step, object: &Object, change: &UndeclaredChange
             .is_none_or(|patch| patch.iter().any(|own| own.path.contains(path) || path.contains(&own.path))),
         _ => false,
     }
+}
+
+/// Whether a step sends a declared secret over another value that somebody has put in its place. The plugin reports that value as
+/// [added](added_values), and only the digests tell the two apart.
+pub(super) fn restores_secret(step: &Step, live: &Stored, change: &UndeclaredChange) -> bool {
+    let declared = step.after.as_ref().and_then(|after| after.at(&change.path));
+    let Some(Planned::Leaf(declared)) = declared else { return false };
+    let is_declared = |value: &Stored| match (&declared, value) {
+        (PlannedLeaf::Secret(digest), Stored::Leaf(live)) => live.digest() == Some(digest.clone()),
+        _ => false,
+    };
+    added_values(live).iter().any(|(path, value)| *path == change.path && !is_declared(value))
 }
 
 /// Whether a group's step deletes the object that has a changed attribute.
