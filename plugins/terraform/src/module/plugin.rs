@@ -22,7 +22,7 @@ use crate::provider::caller::{Caller, CommonDirectory};
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_core_model::group::PARTLY_APPLIED;
-use formwork_core_model::reserved::{DECLARED, GRACEFUL, PUBLIC_TEXTS, REPORT, UNWRITTEN};
+use formwork_core_model::reserved::{GRACEFUL, PUBLIC_TEXTS, REPORT, UNWRITTEN};
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
 use formwork_model::module_edit::EDIT;
 use formwork_model::{
@@ -420,11 +420,6 @@ impl ResourcePlugin for Runner {
             Err(Failure::Rejected(problems)) => Ok(problems
                 .into_iter()
                 .fold(Opinion::default(), |opinion, problem| opinion.reject(problem.path, problem.message))),
-            // The question of a drift check is about the objects as they were read.
-            Ok(mut opinion) if request.target_config.expose()[DECLARED].is_object() => {
-                as_is::declared::use_old_addresses(&mut opinion.changes);
-                Ok(opinion)
-            }
             other => Ok(other?),
         }
     }

@@ -84,6 +84,17 @@ fn a_new_mode_leaves_ignored_content_as_it_is_in_any_form() {
 }
 
 #[test]
+fn a_forced_write_replaces_binary_content_without_accepting_it() {
+    let home = project();
+    declare(&home, r#"content = "text""#);
+    home.run(&["apply", "--yes"]).ok();
+    home.write("out/second.txt", b"\xff\x00".as_slice());
+    let said = home.run(&["apply", "--yes", "--force=second"]).ok().shown();
+    assert!(said.contains("1 to update") && !said.contains("cannot be reset"), "{said}");
+    home.run(&["drift", "--detailed-exitcode"]).ok();
+}
+
+#[test]
 fn a_template_ignores_a_password_and_a_limit_of_a_role() {
     let Some(server) = TestPostgres::shared() else { return };
     let home = Home::new();

@@ -45,6 +45,13 @@ pub(super) async fn end_forced_drift(
         let mut changes = undeclared.remove(&row.id).unwrap_or_default();
         changes.retain(|change| consent.forced.contains(key) || consent.forces_object(key, &change.path));
         changes.retain(|change| !changed_paths(&steps).any(|path| change.path.contains(path)));
+        // A write of the content replaces it in every spelling.
+        for content in planner.services.catalog.hints().contents(&row.type_name) {
+            let spellings = content.spelling_paths();
+            if changed_paths(&steps).any(|path| spellings.contains(path)) {
+                changes.retain(|change| !spellings.contains(&change.path));
+            }
+        }
         let added = match input.observed.get(&row.id) {
             Some(Observation::Present { properties, .. }) => added_values(properties),
             _ => Vec::new(),

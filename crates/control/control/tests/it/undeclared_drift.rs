@@ -109,6 +109,15 @@ async fn an_update_stops_for_a_value_that_has_replaced_a_secret() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_marks_of_a_plugin_are_no_attributes() {
+    let world = world().await;
+    world.provider.next(Operation::Create, "box", How::Answer(json!({ "name": "box", "$adopted": ["a1"] })));
+    world.apply(forma(json!({}))).await.unwrap();
+    let mut entries = world.control.state.entries(&world.admin, None, None, Some("box")).await.unwrap();
+    assert_eq!(entries.remove(0).attributes, Some(json!({ "name": "box" })));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_bare_force_and_a_policy_leave_it() {
     let mut declared = forma(json!({}));
     declared["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 1 }]);

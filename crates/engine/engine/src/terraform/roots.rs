@@ -1,7 +1,7 @@
 //! The present declarations of a request's root modules, and the values of their ephemeral variables. The store has neither.
 //!
-//! Only a root's code can read its objects, and a read is a plan of that code. So a read, a delete and the question of a drift
-//! check carry the declaration that the request has. Without one, the plugin runs the stored code.
+//! Only a root's code can read its objects, and a read is a plan of that code. So a read and a delete
+//! carry the declaration that the request has. Without one, the plugin runs the stored code.
 
 use crate::concurrency::Requester;
 use crate::private::{send_reads, with_requests};

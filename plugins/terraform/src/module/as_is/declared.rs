@@ -1,7 +1,6 @@
-//! The declaration of a root that comes with a read, a destroy or the question of a drift check.
+//! The declaration of a root that comes with a read or a destroy.
 
 use super::linked_states;
-use super::reading::moves;
 use super::variables::{DeclaredVariables, assigned_in, listed_ephemeral, names_set_by, values_of};
 use crate::failure::Failure;
 use crate::local_files;
@@ -10,11 +9,10 @@ use crate::module::runner::{ResolvedCall, Runner};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::group::{EPHEMERAL_INPUTS, EphemeralValues};
-use formwork_model::module_call::{RESOURCES, inner_path, is_state_only, type_in};
+use formwork_model::module_call::{is_state_only, type_in};
 use formwork_model::{Json, Path};
-use formwork_plugin::PropertyChange;
 use serde::Deserialize as _;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The key of the variable file with the values that a command takes from the last apply.
 const APPLIED_VALUES: &str = "0:last-apply.tfvars.json";
@@ -188,18 +186,6 @@ fn complete(call: &mut Call, applied: &Call, mut wanted: BTreeSet<String>) {
     values.retain(|name, _| wanted.contains(name));
     if !values.is_empty() {
         call.properties[files][APPLIED_VALUES] = STANDARD.encode(Json::Object(values).to_string()).into();
-    }
-}
-
-/// Puts the changes of moved objects under the addresses that they were read at.
-pub(in crate::module) fn use_old_addresses(changes: &mut [PropertyChange]) {
-    let old: BTreeMap<String, String> = moves(changes).into_iter().map(|(old, new)| (new, old)).collect();
-    for change in changes {
-        let Some((address, rest)) = inner_path(&change.path) else { continue };
-        if let Some(address) = old.get(address) {
-            change.path =
-                Path::of([RESOURCES, address.as_str()]).join(&rest.iter().cloned().collect::<Path>());
-        }
     }
 }
 

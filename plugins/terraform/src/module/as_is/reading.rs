@@ -288,7 +288,7 @@ impl ResolvedCall {
 }
 
 /// The new address of each object that these changes move, by its old one.
-pub(super) fn moves(changes: &[PropertyChange]) -> BTreeMap<String, String> {
+fn moves(changes: &[PropertyChange]) -> BTreeMap<String, String> {
     let of_change = |change: &PropertyChange| match inner_path(&change.path)? {
         (new, [Segment::Key(key)]) if &**key == MOVED_FROM => {
             Some((change.after.as_ref()?.as_str()?.to_owned(), new.to_owned()))

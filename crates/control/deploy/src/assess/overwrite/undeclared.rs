@@ -54,7 +54,7 @@ pub(super) fn restores_secret(step: &Step, live: &Stored, change: &UndeclaredCha
     let declared = step.after.as_ref().and_then(|after| after.at(&change.path));
     let Some(Planned::Leaf(declared)) = declared else { return false };
     let is_declared = |value: &Stored| match (&declared, value) {
-        (PlannedLeaf::Secret(digest), Stored::Leaf(live)) => live.digest() == Some(digest.clone()),
+        (PlannedLeaf::Secret(digest), Stored::Leaf(live)) => live.digest() == Some(*digest),
         _ => false,
     };
     added_values(live).iter().any(|(path, value)| *path == change.path && !is_declared(value))

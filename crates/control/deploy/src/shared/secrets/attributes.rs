@@ -2,7 +2,6 @@
 
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::report::is_unknown;
-use formwork_core_model::reserved::{BASELINE, REPLACED, TARGET_ADDRESS, UNDECLARABLE};
 use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
 use formwork_services::types::catalog::TypeCatalog;
 
@@ -13,18 +12,13 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     let properties = object.sent.masked();
     let mut attributes = object.echo.masked();
     if let Some(members) = attributes.as_object_mut() {
-        members.shift_remove(OMITTED_SECRETS);
-        members.shift_remove(UNDECLARABLE);
-        members.shift_remove(BASELINE);
-        members.shift_remove(TARGET_ADDRESS);
-        members.shift_remove(REPLACED);
-        if catalog.is_group(&object.type_name) {
-            // These keys of a group are marks for the planner.
-            members.retain(|name, _| !name.starts_with('$'));
-            if let Some(Json::Object(objects)) = members.get_mut(RESOURCES) {
-                for (address, shown) in objects {
-                    *shown = shown_inner_attributes(&object.echo, address, hints).unwrap_or_default();
-                }
+        // These keys are marks for Formwork and its plugins.
+        members.retain(|name, _| !name.starts_with('$'));
+        if catalog.is_group(&object.type_name)
+            && let Some(Json::Object(objects)) = members.get_mut(RESOURCES)
+        {
+            for (address, shown) in objects {
+                *shown = shown_inner_attributes(&object.echo, address, hints).unwrap_or_default();
             }
         }
     }
