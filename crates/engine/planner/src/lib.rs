@@ -53,7 +53,9 @@ pub use change::{DriftRules, OwnObjects, UndeclaredChange, differences, undeclar
 pub use change::{PatchMark, PatchedProperty, without_defaults};
 pub use change::{added_values, dropped_message, missing_properties, with_removals};
 pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
-pub use change::{baseline_in, baseline_marks, is_own_leftover, keep_baseline, with_baseline, without_baseline};
+pub use change::{
+    baseline_in, baseline_marks, is_own_leftover, keep_baseline, with_baseline, without_baseline,
+};
 pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
 pub use findings::PluginFindings;

@@ -33,7 +33,15 @@ impl Creates {
     ) -> Self {
         planned.retain(|address| !is_state_only(address));
         let before = stored.attributes();
-        Self { saved: before.clone(), before, planned, begun: BTreeMap::new(), adopted, changed: BTreeMap::new(), starts: 0 }
+        Self {
+            saved: before.clone(),
+            before,
+            planned,
+            begun: BTreeMap::new(),
+            adopted,
+            changed: BTreeMap::new(),
+            starts: 0,
+        }
     }
 
     /// Records a line that the program printed.

@@ -78,6 +78,10 @@ fn an_element_that_no_read_returns_is_not_drift() {
     stack.run(0, CHECK);
     stack.apply(0, &format!("{token}; store"));
     assert!(vault.read("sys/mounts").unwrap()["store/"].is_object());
+
+    vault.write("sys/mounts/store/tune", &serde_json::json!({ "max_lease_ttl": "9000h" })).unwrap();
+    let said = stack.run(10, CHECK);
+    assert!(said.contains("32400000"), "a setting that is not declared drifts: {said}");
 }
 
 #[test]

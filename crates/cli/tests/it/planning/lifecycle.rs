@@ -159,6 +159,10 @@ fn an_update_is_reviewed_with_the_live_values_of_ignored_properties() {
         server.ask("postgres", "SELECT added || ' ' || obj_description(tableoid, 'pg_class') FROM ignoring");
     assert_eq!(found, "kept two");
 
+    server.execute("postgres", "ALTER TABLE ignoring OWNER TO pg_monitor");
+    let said = home.run(&["drift", &id, "--detailed-exitcode"]).exits(10).shown();
+    assert!(said.contains("pg_monitor"), "an owner that is not declared drifts too: {said}");
+
     write("three", &[]);
     let refused = home.run(&["plan", "table.json", "--stack", "tables"]).exits(1).shown();
     assert!(refused.contains("`added` would be dropped"), "{refused}");
@@ -175,5 +179,12 @@ fn a_removed_mode_returns_to_the_default_for_the_content() {
         let file = fs::metadata(home.path().join("out/second.txt")).expect("there");
         assert_eq!(file.permissions().mode() & 0o777, default, "{content}");
         home.run(&["drift", "--detailed-exitcode"]).ok();
+
+        let path = home.path().join("out/second.txt");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o666)).expect("changed");
+        // Only the superuser can give a file away.
+        let has_new_owner = std::os::unix::fs::chown(&path, Some(54_321), None).is_ok();
+        let said = home.run(&["drift", "--detailed-exitcode"]).exits(10).shown();
+        assert!(said.contains("0666") && said.contains("owner") == has_new_owner, "{said}");
     }
 }

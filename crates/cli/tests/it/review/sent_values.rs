@@ -45,6 +45,10 @@ fn a_role_gets_only_the_changes_that_the_plan_shows() {
     let back = home.run(&["update-formation", "site", "--revision", "4"]).ok().stderr;
     assert!(back.contains("`Role.password` is not removed"), "{back}");
     assert_ne!(ask("rolpassword"), "");
+
+    server.execute("postgres", "ALTER ROLE sent SUPERUSER CONNECTION LIMIT 0");
+    let said = home.run(&["drift", "--stack", "site", "--detailed-exitcode"]).exits(10).shown();
+    assert!(said.contains("superuser") && said.contains("connectionLimit"), "{said}");
 }
 
 #[test]

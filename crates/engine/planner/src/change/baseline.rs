@@ -30,7 +30,8 @@ pub fn baseline_in(response: &Stored) -> Cow<'_, Stored> {
 
 /// A response with marks that give it another baseline at some paths, which consist of keys.
 pub fn with_baseline(response: &Stored, values: &[(Path, Stored)]) -> Stored {
-    let mark = |(path, value): &(Path, Stored)| (Path::of([BASELINE, path.pointer().as_str()]), value.clone());
+    let mark =
+        |(path, value): &(Path, Stored)| (Path::of([BASELINE, path.pointer().as_str()]), value.clone());
     with_values(response, &values.iter().map(mark).collect::<Vec<_>>())
 }
 
@@ -48,7 +49,8 @@ pub(super) fn own_note(path: &Path) -> Path {
 
 /// Whether a `live` value that differs from its baseline is still the one that a source has dropped.
 pub fn is_own_leftover(response: &Stored, path: &Path, live: &Json) -> bool {
-    response.at(&own_note(path)).is_some() && response.at(path).is_some_and(|own| is_equivalent(&own.masked(), live))
+    response.at(&own_note(path)).is_some()
+        && response.at(path).is_some_and(|own| is_equivalent(&own.masked(), live))
 }
 
 pub(super) fn without_member(response: &Stored, member: &str) -> Stored {

@@ -1,7 +1,8 @@
 //! Keeps the baseline of the values that a step leaves alone, so that their drift outlasts it.
 
 use super::baseline::{
-    baseline_in, baseline_marks, is_attempted, is_equivalent, own_note, with_baseline, without_baseline, without_member,
+    baseline_in, baseline_marks, is_attempted, is_equivalent, own_note, with_baseline, without_baseline,
+    without_member,
 };
 use super::content::keep_applied_content;
 use super::shared::without_parts_of;
@@ -102,8 +103,7 @@ impl StepResult<'_> {
                 Some((address, _)) => changes.iter().any(|object| object.address == address),
                 None => self.has_written,
             };
-            if !self.is_set_by_step(&change.path) && (!is_written || self.was_there(&change.path))
-            {
+            if !self.is_set_by_step(&change.path) && (!is_written || self.was_there(&change.path)) {
                 kept.push((change.path, change.was.into()));
             }
         }

@@ -85,7 +85,8 @@ async fn a_failed_run_excuses_only_the_objects_that_it_began_to_change() {
     let call = |zone: &str, value: &str| json!({ "call": { "name": "app", "zone": zone, "value": value } });
     let scene = Scene::with(&call("east", "works")).await;
     assert!(scene.apply(&call("west", "unfinished")).await.is_some());
-    let set = |name: &str, value: Json| scene.provider.cloud().objects.values_mut().next().unwrap()[name] = value;
+    let set =
+        |name: &str, value: Json| scene.provider.cloud().objects.values_mut().next().unwrap()[name] = value;
     set("resources", json!({ "test_thing.this": { "name": "hotfix" }, "test_thing.new": { "ports": [22] } }));
     let cases = [
         (json!({}), true),

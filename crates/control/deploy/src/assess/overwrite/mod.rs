@@ -211,7 +211,8 @@ fn lost_values(
         if is_group {
             undeclared::is_deleted_by(step, change)
         } else {
-            undeclared::is_lost_by(step, object, change) || undeclared::restores_secret(step, properties, change)
+            undeclared::is_lost_by(step, object, change)
+                || undeclared::restores_secret(step, properties, change)
         }
     });
     shown_changes(services, object, properties, lost.cloned().collect())

@@ -5,8 +5,8 @@ use crate::observe::drift::ignored_by;
 use crate::observe::drift::undeclared::shown_changes;
 use formwork_core_model::group::{GroupChanges, inner_path};
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Json, Object, Path, Planned, PlannedLeaf, Row, Segment, Step, Stored, Unabsorbed,
-    mask,
+    Action, Amend, Amendment, DriftedProperty, Json, Object, Path, Planned, PlannedLeaf, Row, Segment, Step,
+    Stored, Unabsorbed, mask,
 };
 use formwork_planner::{UndeclaredChange, added_values, baseline_in, is_own_leftover, with_values};
 use formwork_services::services::Services;
