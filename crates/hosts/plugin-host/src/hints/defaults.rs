@@ -8,16 +8,12 @@
 
 use formwork_core_model::{
     ConflictHint, ContentHint, ContentNames, CoverageHint, DependentFate, DependentHint, HostCase,
-    HostSetting, HostSettingKind, HostUse, Json, PluginHints, Segment,
+    HostSetting, HostSettingKind, HostUse, PluginHints, Segment,
 };
 
 const LOCAL: &str = "LOCAL";
 const K8S: &str = "K8S";
 const POSTGRES: &str = "POSTGRES";
-
-const CERTIFICATE: &str = "LOCAL::TLS::SelfSignedCert";
-const DATABASE: &str = "POSTGRES::Server::Database";
-const ROLE: &str = "POSTGRES::Server::Role";
 
 /// The types whose objects have nothing but their properties.
 const FULLY_DESCRIBED: [&str; 4] = [
@@ -62,24 +58,6 @@ const SURVIVORS: [(&str, &[&str]); 3] = [
         &["POSTGRES::Server::Database", "POSTGRES::Database::Schema", "POSTGRES::Database::Table"],
     ),
 ];
-
-/// The value that a property has in every object which does not declare it, if that is a constant. Such a property is left
-/// alone while it is omitted, and returns to this value when a forma drops it.
-pub(crate) fn constant_default(type_name: &str, property: &str) -> Option<Json> {
-    Some(match (type_name, property) {
-        ("LOCAL::FS::Directory", "mode") => "0755".into(),
-        ("LOCAL::FS::File", "mode") => "0644".into(),
-        (CERTIFICATE, "renewBeforeHours") => 0.into(),
-        (CERTIFICATE, "isCa") | (DATABASE, "isTemplate") => false.into(),
-        (ROLE, "inherit") | (DATABASE, "allowConnections") => true.into(),
-        (ROLE | DATABASE, "connectionLimit") => (-1).into(),
-        (ROLE, "validUntil") => "infinity".into(),
-        ("POSTGRES::Database::Publication", "publish") => {
-            vec!["insert", "update", "delete", "truncate"].into()
-        }
-        _ => return None,
-    })
-}
 
 /// Adds the defaults, apart from those of the namespaces whose plugin `is_built_in`, and so declares its own.
 pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {

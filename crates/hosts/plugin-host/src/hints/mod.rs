@@ -1,10 +1,11 @@
 //! Collects the hints that plugins declare in their schemas and manifests: facts that the core needs about a plugin,
 //! such as its host settings.
 
+mod constant_defaults;
 mod defaults;
 mod postgres_extracts;
 
-pub(crate) use defaults::constant_default;
+pub(crate) use constant_defaults::constant_default;
 
 use crate::Plugin;
 use crate::installed::Installed;
