@@ -6,7 +6,7 @@ use crate::planning::validate::{check_no_repetition, check_valid};
 use formwork_access::authorise;
 use formwork_core_model::{ErrorCode, Mode, OnFailure, ProjectId, target_stack};
 use formwork_deploy::authorise::Purpose;
-use formwork_deploy::terraform::validation::RootValidation;
+use formwork_deploy::terraform::validation::{RootValidation, validate_roots};
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -72,7 +72,7 @@ impl Formae {
                 on_failure: OnFailure::Continue,
                 catalog: &*self.services.catalog,
             };
-            let result = self.pipeline.provider_planner.validate_roots(&desired(forma, &request)).await;
+            let result = validate_roots(&self.services, &desired(forma, &request)).await;
             if result.found.has_errors() {
                 Err(ControlError::invalid_template(&result.found))
             } else {

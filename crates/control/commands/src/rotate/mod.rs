@@ -2,7 +2,7 @@
 
 pub mod list;
 mod lost_users;
-mod unfinished;
+pub mod unfinished;
 
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;

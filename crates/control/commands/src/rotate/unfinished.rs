@@ -9,40 +9,38 @@ use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
 use futures_util::future::BoxFuture;
 
-impl Formae {
-    /// The generators among a stack's `rows` whose last rotation has not reached all their users, in any stack.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub fn unfinished_rotations<'a>(
-        &'a self,
-        caller: &'a AuthorisedCaller,
-        project: &'a ProjectId,
-        rows: &'a [Row],
-    ) -> BoxFuture<'a, Result<Vec<ChangedUpstream>, ControlError>> {
-        Box::pin(async move {
-            let mut unfinished = Vec::new();
-            for generator in rows {
-                if !was_rotated(generator) {
-                    continue;
-                }
-                let behind = match Box::pin(self.rotations.rows_behind(caller, project, generator)).await {
-                    // Its users cannot be planned from the state, which `inventory generators` lists as an obstacle.
-                    Err(error) if !error.diagnostics.is_empty() => continue,
-                    behind => behind?,
-                };
-                if !behind.is_empty() {
-                    unfinished.push(ChangedUpstream {
-                        name: Some(name_of_stack(&self.services, &generator.stack).await?),
-                        is_formation: false,
-                        is_uncertain: false,
-                        values: [format!("{}.value", generator.label)].into(),
-                    });
-                }
+/// The generators among a stack's `rows` whose last rotation has not reached all their users, in any stack.
+///
+/// # Errors
+/// The store fails.
+pub fn unfinished_rotations<'a>(
+    formae: &'a Formae,
+    caller: &'a AuthorisedCaller,
+    project: &'a ProjectId,
+    rows: &'a [Row],
+) -> BoxFuture<'a, Result<Vec<ChangedUpstream>, ControlError>> {
+    Box::pin(async move {
+        let mut unfinished = Vec::new();
+        for generator in rows {
+            if !was_rotated(generator) {
+                continue;
             }
-            Ok(unfinished)
-        })
-    }
+            let behind = match Box::pin(formae.rotations.rows_behind(caller, project, generator)).await {
+                // Its users cannot be planned from the state, which `inventory generators` lists as an obstacle.
+                Err(error) if !error.diagnostics.is_empty() => continue,
+                behind => behind?,
+            };
+            if !behind.is_empty() {
+                unfinished.push(ChangedUpstream {
+                    name: Some(name_of_stack(&formae.services, &generator.stack).await?),
+                    is_formation: false,
+                    is_uncertain: false,
+                    values: [format!("{}.value", generator.label)].into(),
+                });
+            }
+        }
+        Ok(unfinished)
+    })
 }
 
 fn was_rotated(row: &Row) -> bool {

@@ -8,6 +8,7 @@ use formwork_commands::planning::FormaPlanner;
 use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
 use formwork_commands::records::stacks::known_stack;
 use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
+use formwork_commands::rotate::unfinished::unfinished_rotations;
 use formwork_commands::template::view::load_formation;
 use formwork_core_model::reserved::CHANGED_SOURCES;
 use formwork_core_model::{
@@ -312,7 +313,7 @@ impl DriftReports {
         {
             is_unapplied &= !record.doc.is_declared_empty;
             let mut changed = Upstreams::new(&self.services, project).changed(&record.doc, &rows).await?;
-            changed.extend(self.formae.unfinished_rotations(caller, project, &rows).await?);
+            changed.extend(unfinished_rotations(&self.formae, caller, project, &rows).await?);
             behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(caller, project)));
             behind.extend(observed.values().flat_map(changed_sources));
             source_file = record.doc.source_file().filter(|_| !behind.is_empty()).map(str::to_owned);

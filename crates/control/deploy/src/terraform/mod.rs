@@ -5,4 +5,4 @@ mod declared_roots;
 pub(crate) mod steps;
 pub mod validation;
 
-pub use declared_roots::is_root_of;
+pub use declared_roots::{declare_roots, is_root_of};

@@ -1,6 +1,5 @@
 //! Has the program validate the Terraform roots that a source declares. It gets no variable, and reads no object.
 
-use crate::consult::ProviderPlanner;
 use crate::consult::provider_checks::{MessageRedactor, display_message};
 use formwork_core_model::group::is_root;
 use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
@@ -9,6 +8,7 @@ use formwork_core_model::{
 };
 use formwork_engine::versions::VersionChoice;
 use formwork_plugin::ValidateRequest;
+use formwork_services::services::Services;
 use serde_json::json;
 
 /// The properties that identify a root's code.
@@ -25,44 +25,38 @@ pub struct RootValidation {
     pub unchecked: Vec<String>,
 }
 
-impl ProviderPlanner {
-    /// Validates the code of the declared roots. That starts their providers on this machine, so call it only for its operator.
-    pub async fn validate_roots(&self, desired: &Desired) -> RootValidation {
-        let mut result = RootValidation::default();
-        for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-            if !is_root(&root.type_name, &root.properties) {
-                continue;
-            }
-            let path = root.properties_path.key(CODE_PROPERTIES[0]);
-            let about = |text: &str| {
-                display_message(&format!("`{}`: {text}", root.label), &MessageRedactor::default())
-            };
-            let warning =
-                |text: &str| Diagnostic::warning(ErrorCode::InvalidValue, path.clone(), about(text));
-            let answer = match self.services.registry.plugin(&root.type_name) {
-                Some(plugin) => {
-                    plugin.validate(request(root, desired)).await.map_err(|error| error.to_string())
-                }
-                None => Err("the plugin that runs it is not loaded".to_owned()),
-            };
-            let problems = answer.unwrap_or_else(|reason| {
-                result.unchecked.push(root.label.to_string());
-                let message = about(&format!("it was not validated: {reason}"));
-                let failed = Diagnostic::warning(ErrorCode::UnreadableResource, path.clone(), message);
-                result.found.push(failed.refined(ErrorCode::CheckFailed));
-                Vec::new()
-            });
-            for problem in problems {
-                result.found.push(if problem.path == Path::of([WARNING]) {
-                    warning(&problem.message).refined(ErrorCode::PluginWarning)
-                } else {
-                    Diagnostic::error(ErrorCode::InvalidValue, path.clone(), about(&problem.message))
-                });
-            }
+/// Validates the code of the declared roots. That starts their providers on this machine, so call it only for its operator.
+pub async fn validate_roots(services: &Services, desired: &Desired) -> RootValidation {
+    let mut result = RootValidation::default();
+    for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        if !is_root(&root.type_name, &root.properties) {
+            continue;
         }
-        result.found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
-        result
+        let path = root.properties_path.key(CODE_PROPERTIES[0]);
+        let about =
+            |text: &str| display_message(&format!("`{}`: {text}", root.label), &MessageRedactor::default());
+        let warning = |text: &str| Diagnostic::warning(ErrorCode::InvalidValue, path.clone(), about(text));
+        let answer = match services.registry.plugin(&root.type_name) {
+            Some(plugin) => plugin.validate(request(root, desired)).await.map_err(|error| error.to_string()),
+            None => Err("the plugin that runs it is not loaded".to_owned()),
+        };
+        let problems = answer.unwrap_or_else(|reason| {
+            result.unchecked.push(root.label.to_string());
+            let message = about(&format!("it was not validated: {reason}"));
+            let failed = Diagnostic::warning(ErrorCode::UnreadableResource, path.clone(), message);
+            result.found.push(failed.refined(ErrorCode::CheckFailed));
+            Vec::new()
+        });
+        for problem in problems {
+            result.found.push(if problem.path == Path::of([WARNING]) {
+                warning(&problem.message).refined(ErrorCode::PluginWarning)
+            } else {
+                Diagnostic::error(ErrorCode::InvalidValue, path.clone(), about(&problem.message))
+            });
+        }
     }
+    result.found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
+    result
 }
 
 /// The request with a root's code and, under [`TARGET`], a configuration that names its checkout.

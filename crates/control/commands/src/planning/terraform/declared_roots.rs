@@ -42,7 +42,14 @@ impl FormaPlanner {
             |_| true,
         ))
         .await?;
-        self.pipeline.provider_planner.declare_roots(caller, &desired, rows, known).await?;
+        formwork_deploy::terraform::declare_roots(
+            &self.pipeline.provider_planner,
+            caller,
+            &desired,
+            rows,
+            known,
+        )
+        .await?;
         Ok(warnings)
     }
 
