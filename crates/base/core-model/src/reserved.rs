@@ -126,7 +126,8 @@ pub const UNCHANGED: &str = "$unchanged";
 /// In a stored response or observation: the baseline of each value that differs from it, by its JSON pointer. The attribute
 /// itself has the live value, since references are resolved from it.
 pub const BASELINE: &str = "$appliedContent";
-/// In a group's stored response: the values that its unfinished runs were to set, by their JSON pointers.
+/// In a group's read: the objects that its unfinished runs began to change, each with the attributes that it was left
+/// with, or null.
 pub const ATTEMPTED: &str = "$attempted";
 /// In a patch: the step changes only some objects of its group.
 pub const PARTIAL: &str = "$partial";
