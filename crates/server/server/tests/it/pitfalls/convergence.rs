@@ -267,8 +267,11 @@ async fn what_is_not_declared_any_more_stays_as_it_is() {
     let path = format!("/memories/{}", physical(&world, &formation, "It").await);
     let less = only("memory", json!({ "name": "m" }));
     assert_eq!(world.changes(&formation, &less).await, []);
-    world.redeploy(&formation, &less).await;
-    assert_eq!(last_events(&world, &formation).await, [pair("It", "no-op")]);
+    // The first deploy records the kept values, so that `drift` reports them.
+    for action in ["record", "no-op"] {
+        world.redeploy(&formation, &less).await;
+        assert_eq!(last_events(&world, &formation).await, [pair("It", action)]);
+    }
     let memory = world.get(&path).await.body;
     assert_eq!((&memory["description"], &memory["tags"]), (&json!("d"), &json!(["a"])));
 }
