@@ -115,7 +115,7 @@ fn no_secret_reaches_a_model_a_record_an_error_or_the_log_however_it_is_echoed()
             "url": { "sub": format!("{}/{name}?key={{{{secret:${{Token}}}}}}", provider.origin()) },
             "headers": { "Authorization": { "sub": "Bearer {{secret:${Token}}}" }, "X-Signature": { "param": "Literal" } },
         });
-        resource("tool", &json!({ "name": name, "execute": execute }))
+        resource("tool", &json!({ "name": name, "execute": execute, "context_keys": ["userToken"] }))
     };
     let model = json!({
         "name": "p", "provider": "openai", "default_model": "m", "base_url": provider.base_url(), "secret_id": { "ref": "Key" },
