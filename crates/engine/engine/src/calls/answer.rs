@@ -4,7 +4,9 @@ use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
 use formwork_core_model::group::LogLine;
 use formwork_core_model::reserved::{ADDED, LOG};
-use formwork_core_model::{Digest, ErrorCode, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, depth};
+use formwork_core_model::{
+    Digest, ErrorCode, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, depth, with_value,
+};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
@@ -113,27 +115,34 @@ pub(crate) struct FingerprintRules<'a> {
 /// Interprets the response to a read during an operation.
 ///
 /// The fingerprint is computed with `observing`, the redactor that a plan's observation would use, so that the two
-/// fingerprints are comparable.
+/// fingerprints are comparable. The `pasted` values are left as that observation has them too, since an update must send them again.
 pub(crate) fn read(
     raw: RawResponse<ReadResult>,
     secrecy: &Secrecy<'_>,
     observing: &OperationRedactor,
     rules: FingerprintRules<'_>,
+    pasted: &[Path],
 ) -> ReadAnswer {
-    let fingerprint_of = |live: &LiveProperties| {
-        let observed = live.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
-        formwork_planner::baseline(rules.provider_plans, rules.ignored, &observed, rules.sent)
+    let observe = |live: &LiveProperties| {
+        live.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy })
+    };
+    let fingerprint_of = |observed: &Stored| {
+        formwork_planner::baseline(rules.provider_plans, rules.ignored, observed, rules.sent)
     };
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(mut live)) => {
-            let mut fingerprint = fingerprint_of(&live);
+            let observed = observe(&live);
+            let mut fingerprint = fingerprint_of(&observed);
             let has_unread = rules.written.is_some_and(|(sent, echo)| live.add_unread_secrets(sent, echo));
             // A baseline, such as that of an import, may lack the unread secrets.
             if has_unread && rules.baseline != Some(fingerprint.as_str()) {
-                fingerprint = fingerprint_of(&live);
+                fingerprint = fingerprint_of(&observe(&live));
             }
-            ReadAnswer::Present { properties: live.concealed(*secrecy), fingerprint }
+            let properties = pasted.iter().fold(live.concealed(*secrecy), |properties, path| {
+                with_value(&properties, path, observed.at(path))
+            });
+            ReadAnswer::Present { properties, fingerprint }
         }
         Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },
     }

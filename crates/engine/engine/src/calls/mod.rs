@@ -40,8 +40,8 @@ use crate::{Clock, Registry};
 use answer::{CallNotMade, FingerprintRules, RawResponse, Remarks, deadline_failure};
 use formwork_core_model::{
     Action, ActorId, ErrorCode, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan,
-    PlanAttachments, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName,
-    Timestamp, TypeName,
+    PlanAttachments, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, Step, StepId, Stored,
+    TargetName, Timestamp, TypeName,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -445,9 +445,10 @@ impl Calls {
         let redactor = self.secrets.of_step(Some(read.step));
         let declared = self.declared(read.step);
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
-        let mut answer = answer::read(raw, &secrecy, &config.redactor, rules);
-        if let (ReadAnswer::Present { properties, .. }, Some(step)) = (&mut answer, self.plan.step(read.step))
-        {
+        let step = self.plan.step(read.step);
+        let pasted = step.filter(|_| ignored.is_some()).map(Step::pasted).unwrap_or_default();
+        let mut answer = answer::read(raw, &secrecy, &config.redactor, rules, pasted);
+        if let (ReadAnswer::Present { properties, .. }, Some(step)) = (&mut answer, step) {
             let marked = read.prior.as_ref().map(|echo| marked_places(step, echo)).unwrap_or_default();
             if !marked.is_empty() && !plugin.abilities(&read.type_name).keeps_private() {
                 let again = SpellingRead { calls: self, plugin: &*plugin, context, request, secrecy };

@@ -42,9 +42,19 @@ async fn a_restore_puts_it_back_as_drift() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn each_update_keeps_it_in_an_ignored_property() {
+    update_around_pasted(TOKEN).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_update_keeps_a_part_of_it_in_an_ignored_property() {
+    update_around_pasted(&format!("user/{TOKEN}")).await;
+}
+
+/// Updates a resource twice, while its ignored property has the token of another resource's secret.
+async fn update_around_pasted(whole: &str) {
     let ignoring = |uses: &str| {
-        let declared = with(web("1"), "/Resources/1/Properties/value", secret(&format!("user/{TOKEN}")));
+        let declared = with(web("1"), "/Resources/1/Properties/value", secret(whole));
         let declared = with(declared, "/Resources/0/IgnoreChanges", json!(["value"]));
         with(declared, "/Resources/0/Properties/uses", uses.into())
     };
