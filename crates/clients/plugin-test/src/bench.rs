@@ -8,9 +8,8 @@ use crate::resolved::{Objects, hints_of};
 use crate::served::Served;
 use async_trait::async_trait;
 use formwork_control::{
-    Control, ControlError, ControlOptions, CreateFormation, Deploy, DiscoveryScope, DriftFound,
-    ObservePolicy, OutsideTypes, PlanFormation, PluginTypes, Principal, RequestOptions, Role, TemplateInput,
-    UpdateFormation,
+    Control, ControlError, ControlOptions, CreateFormation, Deploy, DriftFound, ObservePolicy, OutsideTypes,
+    PlanFormation, PluginTypes, Principal, RequestOptions, Role, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{
     Catalog, Cause, InstanceKey, Json, NativeId, Object, OnFailure, OperationErrorCode, OperationStatus,
@@ -244,8 +243,7 @@ impl Deployer for Bench {
     /// Lists the unmanaged objects at the formation's targets. A type that cannot be listed is an error.
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
-        let found =
-            self.control.formations.discover(&self.principal, &formation, DiscoveryScope::Others).await;
+        let found = self.control.formations.discover(&self.principal, &formation).await;
         let found = found.map_err(|error| error_text(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
@@ -253,7 +251,7 @@ impl Deployer for Bench {
                 left_out.type_name, left_out.failure.message
             ));
         }
-        Ok(found.found.into_iter().map(|one| (one.type_name, one.native_id)).collect())
+        Ok(found.found)
     }
 
     /// Whether a property is write-only or opaque, so that its value cannot be compared.

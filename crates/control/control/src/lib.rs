@@ -75,9 +75,9 @@ pub use formwork_commands::state::resource_diffs::{DiffBasis, ResourceDiff};
 pub use formwork_commands::state::state_move::MoveResource;
 pub use formwork_commands::state::{ForgetResources, StateEntry};
 pub use formwork_commands::template::{
-    CreateFormation, Deploy, DiscoveryScope, FormationView, FormationViews, Formations, GraphEdgeView,
-    GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge, PurgedFormation,
-    RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
+    CreateFormation, Deploy, FormationView, FormationViews, Formations, GraphEdgeView, GraphNodeView,
+    GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge, PurgedFormation, RevisionView,
+    SavedPlanView, Templates, UnmanagedIds, UpdateFormation, ValidateFormation, Validation,
 };
 pub use formwork_commands::undo::restore::RestoreDeletes;
 pub use formwork_commands::undo::rollback::RollBack;
@@ -100,7 +100,7 @@ pub use formwork_deploy::shared::request::emergency::EmergencyReason;
 pub use formwork_deploy::shared::request::options::{RequestOptions, RequestSource};
 pub use formwork_deploy::shared::restore::{RestoreOutcome, RestoreReport, RestoreStatus, RestoredResource};
 pub use formwork_engine::versions::{Provider, ProviderVersion, ProviderVersions, VersionChoice};
-pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovered, progress};
+pub use formwork_engine::{Clock, Requester, Undiscovered, progress};
 pub use formwork_handler::{CustomTypes, RegistrationContext, RegistrationError};
 pub use formwork_iam::ROLES;
 pub use formwork_identity::admin_token::{Home, Registration};

@@ -27,7 +27,7 @@ pub mod view;
 
 pub use crate::undo::revision::Lineage;
 pub use deploy::{CreateFormation, Deploy, UpdateFormation};
-pub use discover::DiscoveryScope;
+pub use discover::UnmanagedIds;
 pub use graph::{GraphEdgeView, GraphNodeView, GraphView};
 pub use history::{RevisionSource, RevisionView, forget_revisions, keep_revision};
 pub(crate) use masked::MaskedTemplates;
