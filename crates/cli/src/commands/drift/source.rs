@@ -179,7 +179,7 @@ impl Source {
                     .transpose()?;
                 let mut found =
                     Findings::of_forma(session, arguments, edited.as_ref().unwrap_or(evaluated)).await?;
-                found.shows_secret = conceal_secrets(host, &evaluated.forma, &mut found.drifted);
+                found.shows_secret = conceal_secrets(Some(host), &evaluated.forma, &mut found.drifted);
                 found
             }
             ParsedSource::Template(SourceText { name, text }, _) => {

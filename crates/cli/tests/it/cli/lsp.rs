@@ -62,6 +62,33 @@ fn drift_has_a_quick_fix_and_a_replacement_is_marked() {
 }
 
 #[test]
+fn drift_with_a_secret_of_the_source_is_masked_and_has_no_quick_fix() {
+    let home = Home::new();
+    let main = home.path().join("main.pkl");
+    let text = SITE.replace("ROOT", &home.path().display().to_string());
+    home.write("main.pkl", &text);
+    home.run(&["init", "--include", "local"]).ok();
+    home.run(&["apply", "--yes"]).ok();
+    home.write("page.txt", "key=canary-token-4711");
+    home.run(&["sync"]).ok();
+
+    let mut child = home.command(&["lsp"]).stdin(std::process::Stdio::piped()).spawn().expect("it starts");
+    let input = child.stdin.take().expect("piped");
+    let output = child.stdout.take().expect("piped");
+    let mut editor = Editor::start(input, output, &json!({ "liveState": true }));
+    // The state does not know this secret yet.
+    let key = r#"new fs.File { label = "key"; path = "key.txt"; secretContent = formae.value("canary-token-4711").opaque }"#;
+    let text = text.replace("new fs.File", &format!("{key}\n  new fs.File"));
+    editor.edit(&main, &text);
+    let found = json!(editor.checked(&main)).to_string();
+    assert!(found.contains("it is now a secret value") && !found.contains("canary"), "{found}");
+    assert_eq!(editor.at("codeAction", &main, &position(&text, "content = ")), json!([]));
+    editor.request("shutdown", &Value::Null);
+    editor.send(r#"{"method": "exit"}"#);
+    assert!(child.wait().expect("it ends").success());
+}
+
+#[test]
 fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
     let home = Home::new();
     let other = "  new fs.File { label = \"more\"; path = \"more.txt\"; content = \"one\" }\n  new fs.File";

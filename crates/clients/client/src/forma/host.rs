@@ -408,7 +408,7 @@ impl FormaHost {
 pub fn expression(context: &Context, input: &FormaInput<'_>, expression: &str) -> Result<String, LoadError> {
     // Only the whole forma shows which plain strings end up in secret properties.
     let (host, evaluated) = evaluate(context, input)?;
-    let mut secrets = secrets_of(&host, &evaluated.forma);
+    let mut secrets = secrets_of(Some(&host), &evaluated.forma);
     secrets.extend(evaluated.forma.hidden_texts());
     let mut redactor = Redactor::new();
     for secret in &secrets {

@@ -121,7 +121,8 @@ impl Check<'_> {
                 ..self.places.at(place.as_ref(), DiagnosticSeverity::Warning, message)
             }
         };
-        let (sources, changes): (Vec<_>, Vec<_>) = changes(found).into_iter().unzip();
+        let (sources, mut changes): (Vec<_>, Vec<_>) = changes(found).into_iter().unzip();
+        forma::conceal_secrets(None, forma, &mut changes);
         let remedies =
             if changes.is_empty() { None } else { stacks.and_then(|stacks| self.remedies(&changes, stacks)) };
         let mut remedies = remedies.unwrap_or_default().into_iter();

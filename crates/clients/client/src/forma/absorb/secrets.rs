@@ -9,7 +9,8 @@ use formwork_forma::Forma;
 use formwork_secret::for_each_text;
 
 /// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
-pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
+/// Only its `host` knows the secret variables that no resource or target has.
+pub fn conceal_secrets(host: Option<&FormaHost>, forma: &Forma, drifted: &mut [Drifted]) -> bool {
     !drifted.is_empty() && conceal(&secrets_of(host, forma), drifted)
 }
 
@@ -42,9 +43,11 @@ fn conceal(secrets: &[Secret<String>], drifted: &mut [Drifted]) -> bool {
 }
 
 /// The values of a forma's secret variables, and the secrets in its resources and targets.
-pub(in crate::forma) fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
+pub(in crate::forma) fn secrets_of(host: Option<&FormaHost>, forma: &Forma) -> Vec<Secret<String>> {
     let mut found = Vec::new();
-    if forma.has_secret_variables() {
+    if let Some(host) = host
+        && forma.has_secret_variables()
+    {
         found.extend(host.findings().into_secrets());
     }
     let targets = forma.targets.iter().map(|target| &target.config);
