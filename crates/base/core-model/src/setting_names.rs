@@ -259,6 +259,11 @@ pub fn selects_server(name: &str) -> bool {
     AddressPart::named(name).is_some() || words(name).iter().any(|word| SERVERS.contains(&word.as_str()))
 }
 
+/// Whether a reviewer needs a target's setting to see where a change goes, and as whom.
+pub fn shows_destination(name: &str) -> bool {
+    may_be_address(name) || has_last_word(name, &["arn", "profile", "role"])
+}
+
 /// Whether a new value of this setting may lead a target elsewhere, or make it trust another server.
 pub(crate) fn may_be_address(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();

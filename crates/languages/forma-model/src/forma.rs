@@ -346,7 +346,7 @@ pub struct Target {
     pub config: Expr,
     /// The hints from the annotations of the configuration's class.
     pub config_schema: Option<ConfigSchema>,
-    /// The keys that lead to each value of the configuration that is secret by its type.
+    /// The keys that lead to each value of the configuration that is secret by its type, or as a copy of a secret.
     pub secret_keys: Vec<Vec<String>>,
     /// Whether resources are discovered there.
     pub discoverable: bool,

@@ -6,9 +6,9 @@ use crate::implied::children;
 use crate::inputs::add_scalars;
 use crate::literals::without_prefix;
 use crate::wire::MASK;
-use formwork_core_model::setting_names::OBJECT_NAMES;
+use formwork_core_model::setting_names::{OBJECT_NAMES, is_only_credential, shows_destination};
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Secret, Segment, as_text};
-use formwork_secret::{Redactor, may_be_word, repeats_variable};
+use formwork_secret::{REDACTED, Redactor, may_be_word, repeats_variable};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -49,19 +49,22 @@ impl Forma {
         texts.secret.iter().chain(&values).map(|text| Secret::new(without_prefix(text).to_owned())).collect()
     }
 
-    /// Makes secret each property and output that repeats an environment variable which is a whole secret elsewhere. `values` has
-    /// the value of each variable that was read.
-    pub fn mark_copies(&mut self, values: &[Arc<str>]) {
-        if values.is_empty() {
+    /// Makes secret each property, output and target's setting that repeats a secret environment variable: one that is a whole
+    /// secret elsewhere, or a part of one and named like a credential. `variables` has the names and values of all that were read.
+    pub fn mark_copies(&mut self, variables: &[(&str, &str)]) {
+        if variables.is_empty() {
             return;
         }
         let texts = self.texts();
         let mut copied = Redactor::new();
-        for value in values.iter().filter(|value| texts.secret.iter().any(|secret| secret == &***value)) {
+        for &(name, value) in variables {
+            let is_used =
+                |secret: &String| secret == value || is_only_credential(name) && secret.contains(value);
             // A weak password may equal a user's name by chance.
-            let is_shared = may_be_word(value) && values.iter().filter(|other| *other == value).count() > 1;
-            if !is_shared && !self.shows_anyway(value) {
-                copied.add(&Secret::new(value.to_string()));
+            let is_shared =
+                may_be_word(value) && variables.iter().filter(|(_, other)| *other == value).count() > 1;
+            if texts.secret.iter().any(is_used) && !is_shared && !self.shows_anyway(value) {
+                copied.add(&Secret::new(value.to_owned()));
             }
         }
         if copied.is_empty() {
@@ -71,6 +74,10 @@ impl Forma {
         let outputs = self.stacks.iter_mut().flat_map(|stack| stack.outputs.values_mut());
         for value in properties.chain(outputs).chain(self.outputs.values_mut()) {
             *value = with_secret_copies(std::mem::take(value), &copied);
+        }
+        // A setting that merely became a secret would look changed, which may replace its target.
+        for target in &mut self.targets {
+            add_copying_keys(&target.config, &[], &copied, &mut target.secret_keys);
         }
     }
 
@@ -164,6 +171,23 @@ fn with_secret_copies(value: Expr, secrets: &Redactor) -> Expr {
             if is_copy { marked(&value, None, &Path::root(), &mut Vec::new()) } else { value }
         }
         _ => children(value, &|_, child| with_secret_copies(child, secrets)),
+    }
+}
+
+/// Adds the keys that lead to each setting with one of the `secrets`, unless that is all of an address, a region or the like.
+fn add_copying_keys(value: &Expr, keys: &[String], secrets: &Redactor, found: &mut Vec<Vec<String>>) {
+    if let Expr::Plain(Json::String(text)) = value {
+        let redacted = secrets.redact(text);
+        let is_destination = redacted == REDACTED && keys.last().is_some_and(|key| shows_destination(key));
+        if redacted != *text && !is_destination && !found.iter().any(|known| known == keys) {
+            found.push(keys.to_vec());
+        }
+    }
+    for item in (0..).map_while(|index| value.child(&Segment::Index(index))) {
+        add_copying_keys(&item, keys, secrets, found);
+    }
+    for (key, member) in value.members().unwrap_or_default() {
+        add_copying_keys(&member, &[keys, &[key.to_string()]].concat(), secrets, found);
     }
 }
 

@@ -37,12 +37,12 @@ impl Record {
         self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
     }
 
-    /// The value of each environment variable that was read.
-    pub(super) fn environment(&self) -> Vec<Arc<str>> {
-        let variables = self.answers.iter().filter(|(uri, _)| uri.starts_with("env:"));
-        variables
-            .filter_map(|(_, (answers, _))| match answers.first() {
-                Some(Ok(Some(Resource::Text(value)))) => Some(Arc::clone(value)),
+    /// The name and value of each environment variable that was read.
+    pub(super) fn environment(&self) -> Vec<(&str, &str)> {
+        self.answers
+            .iter()
+            .filter_map(|(uri, (answers, _))| match answers.first() {
+                Some(Ok(Some(Resource::Text(value)))) => Some((uri.strip_prefix("env:")?, &**value)),
                 _ => None,
             })
             .collect()

@@ -75,7 +75,9 @@ fn shown(module: &ModuleSource, given: &[(&str, &str)]) -> Value {
 
 #[test]
 fn an_environment_variable_that_is_secret_in_one_property_is_secret_in_all() {
-    for password in [r#"formae.value(read("env:KEY")).opaque"#, r#"read("env:KEY")"#] {
+    for password in
+        [r#"formae.value(read("env:KEY")).opaque"#, r#"read("env:KEY")"#, r#""Bearer \(read("env:KEY"))""#]
+    {
         let members = format!(
             r#"password = {password}; zone = read("env:KEY").base64; note = "key=\(read("env:KEY"))"
             routes {{ ["key"] = read("env:KEY"); ["host"] = read("env:HOST") }}"#
@@ -84,6 +86,23 @@ fn an_environment_variable_that_is_secret_in_one_property_is_secret_in_all() {
         assert!(!shown.contains("live-token") && !shown.contains("bGl2ZS10b2tlbi00NzEx"), "{shown}");
         assert!(shown.contains("db.example.com"), "{shown}");
     }
+}
+
+#[test]
+fn a_secret_environment_variable_is_hidden_in_a_target_unless_it_is_the_destination() {
+    let shown = |name: &str, region: &str| {
+        let target = format!(
+            r#"new formae.Target {{ label = "far"; config = new cloud.Config {{ region = {region} }} }}"#
+        );
+        let vpc = vpc(&format!(
+            r#"target = new formae.TargetResolvable {{ label = "far" }}; password = read("env:{name}")"#
+        ));
+        shown(&module("class P {}", &format!("{target}\n{vpc}")), &[]).to_string()
+    };
+    let with_key = shown("KEY", r#""eu?key=\(read("env:KEY"))""#);
+    assert!(!with_key.contains("live-token"), "{with_key}");
+    let with_host = shown("HOST", r#"read("env:HOST")"#);
+    assert!(with_host.contains("db.example.com"), "{with_host}");
 }
 
 #[test]
