@@ -67,8 +67,8 @@ pub const COPIES: &str = "$copies";
 
 /// The new [lines](crate::group::LogLine) in the log of a module's run. It comes with any answer, and is not stored with the object.
 pub const LOG: &str = "$log";
-/// The strings in a response or an opinion that contain a secret only within text that a module's source has in the clear. It
-/// is not stored.
+/// The strings in a response or an opinion that contain a secret only within text that a module's source has in the clear. In
+/// an import's properties, the values of secret properties that are no secret in this object. It is not stored.
 pub const PUBLIC_TEXTS: &str = "$publicTexts";
 /// The [address](crate::TargetAddress) in the plugin's variables.
 pub const TARGET_ADDRESS: &str = "$address";

@@ -97,6 +97,7 @@ fn resource(number: usize) -> FoundResource {
         holds_only_secret: None,
         is_distinct: false,
         notes: Vec::new(),
+        public_texts: Vec::new(),
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),

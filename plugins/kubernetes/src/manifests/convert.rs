@@ -245,6 +245,7 @@ pub(crate) fn resource(
         replace_order: None,
         is_distinct: false,
         notes: Vec::new(),
+        public_texts: Vec::new(),
         holds_only_secret: None,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::default(),

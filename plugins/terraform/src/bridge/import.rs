@@ -9,8 +9,9 @@ use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use crate::type_facts::FACTS;
 use crate::value::Value;
 use crate::value::properties::{View, render};
-use formwork_core_model::reserved::REPLACEMENT;
-use formwork_model::{Json, Secret};
+use formwork_core_model::reserved::{PUBLIC_TEXTS, REPLACEMENT};
+use formwork_core_model::setting_names::has_credential_word;
+use formwork_model::{Json, Path, Secret};
 use formwork_plugin::{ImportRequest, ImportSource, Imported};
 use formwork_secret::hex;
 
@@ -62,6 +63,15 @@ impl Bridge {
             let found = search(&mut session, &object, &earlier, &delegated, &target.config).await?;
             let mut rendered =
                 render(&session.kind.schema.block, &found.config, &object.notes.hidden, View::Declaration);
+            // The author of a Terraform state may have meant the value as a secret.
+            if let Some(public) = FACTS.public_values.for_type(&session.kind.name)
+                && public.is.contains(&rendered.json[&public.when])
+                && !matches!(request.source, ImportSource::TerraformState(_))
+                && !has_credential_word(imported.native_id.as_str())
+            {
+                imported.properties[PUBLIC_TEXTS] = vec![rendered.json[&public.attribute].clone()].into();
+                rendered.secret_paths.retain(|path| *path != Path::of([&public.attribute]));
+            }
             imported.warnings.extend(found.ignored.iter().map(|name| {
                 format!(
                     "the provider keeps only a digest of `{name}`, so the code ignores its changes; declare the real \

@@ -45,6 +45,8 @@ pub(crate) struct TypeFacts {
     secret_holders: Section<hints::SecretHolder>,
     /// The attributes whose change replaces the object, although the provider plans an update while they are unknown.
     pub(crate) replacing_values: Section<Attributes>,
+    /// The sensitive attributes that are no secret in some objects, and that an extract writes out for those.
+    pub(crate) public_values: Section<PublicValue>,
     /// The other types that store a secret for clients, and so get a rotated one last.
     secret_stores: Section,
     /// The types whose objects have nothing but their arguments.
@@ -141,6 +143,14 @@ impl TypeFacts {
         self.list_arguments.has(provider_type)
             || self.parents.for_type(provider_type).is_some_and(|part| !part.list.is_empty())
     }
+}
+
+/// An `attribute` that is public `when` another one `is` one of some strings.
+#[derive(Deserialize)]
+pub(crate) struct PublicValue {
+    pub(crate) attribute: String,
+    pub(crate) when: String,
+    pub(crate) is: Vec<Json>,
 }
 
 /// The entries that answer one question, in the order of their precedence.

@@ -40,3 +40,30 @@ fn an_application_is_extracted_by_its_tag_with_its_parts_and_without_defaults() 
     assert!(code.contains("192.0.2.0/24"), "{code}");
     assert!(!code.contains("198.51.100.0/24") && !code.contains("172.31.0.0/16"), "{code}");
 }
+
+#[test]
+fn only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as_a_secret() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
+    let Some(project) = or_skip(Project::new(binary, &["aws"], &moto.variables())) else { return };
+    let run = |line: &str| project.run(line).unwrap_or_else(|error| panic!("{error}"));
+    let parameters = "for name, kind, value in [
+    ('/shop/greeting', 'String', 'good-morning'), ('/shop/motto', 'SecureString', 'canary-one'),
+    ('/shop/stripe_key', 'String', 'canary-two'), ('/shop/db', 'String', 'postgres://app:canary-three@db/shop'),
+]:
+    aws('ssm').put_parameter(Name=name, Type=kind, Value=value)";
+    moto.python(parameters).unwrap();
+    let url = moto.url();
+    let config = format!(
+        r#""us-east-1"; skipMetadataApiCheck = "true"; endpoints {{ new {{ ssm = "{url}"; sts = "{url}"; iam = "{url}" }} }}"#
+    );
+    project.declare(&FORMA.replace(r#""us-east-1""#, &config)).unwrap();
+    run("apply --yes");
+    run("discover --type TFAWS::Ssm::Parameter");
+
+    let listed = run("inventory resources --query managed:false --json");
+    assert!(listed.contains("/shop/greeting") && !listed.contains("good-morning"), "{listed}");
+    let code = run("extract --query managed:false");
+    assert!(code.contains(r#""good-morning""#) && !code.contains("canary"), "{code}");
+    assert_eq!(code.matches("A secret, which is not included").count(), 3, "{code}");
+}

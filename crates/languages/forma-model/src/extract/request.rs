@@ -177,6 +177,8 @@ pub struct FoundResource {
     pub lifecycle: formwork_core_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
+    /// The values that are written out even in a secret property, since its plugin knows that they are no secret.
+    pub public_texts: Vec<Json>,
     /// The comments above its declaration, each of whole sentences.
     pub notes: Vec<String>,
 }

@@ -50,6 +50,7 @@ impl Account {
             lifecycle: Lifecycle::default(),
             properties: Observed::default(),
             notes: Vec::new(),
+            public_texts: Vec::new(),
         };
         self.imports.declare(&mut resource, object);
         self.resources.push(resource);

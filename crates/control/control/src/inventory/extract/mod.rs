@@ -358,6 +358,7 @@ impl Extractor {
                     holds_only_secret: None,
                     is_distinct: false,
                     notes: Vec::new(),
+                    public_texts: Vec::new(),
                     lifecycle: Lifecycle::default(),
                     deletion_policy: DeletionPolicy::Delete,
                     properties,
@@ -440,6 +441,7 @@ fn managed(
         holds_only_secret: annotations.holds_only_secret,
         is_distinct: annotations.is_distinct,
         notes: Vec::new(),
+        public_texts: Vec::new(),
         lifecycle,
         deletion_policy: object.deletion_policy,
     })

@@ -108,6 +108,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         holds_only_secret: None,
         is_distinct: false,
         notes: Vec::new(),
+        public_texts: Vec::new(),
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(

@@ -286,6 +286,7 @@ fn extract_input(
             holds_only_secret: None,
             is_distinct: false,
             notes: Vec::new(),
+            public_texts: Vec::new(),
             deletion_policy: object.instance.deletion_policy(),
             lifecycle: formwork_core_model::Lifecycle::default(),
             properties: Observed::default(),

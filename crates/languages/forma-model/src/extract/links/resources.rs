@@ -5,6 +5,7 @@
 
 use super::{Linkable, Linker, Origin, PluginRead, Referrer, sql, stated};
 use crate::extract::{ClassShape, FoundResource, Kind, Observed, ObservedLeaf, Parents, UNMANAGED};
+use formwork_core_model::reserved::PUBLIC_TEXTS;
 use formwork_core_model::{Json, Path, PluginHints, ProjectId, Secret, Segment};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -35,6 +36,7 @@ impl Imports {
     pub fn declare(&mut self, resource: &mut FoundResource, object: Linkable) {
         let declaration = object.declaration.expose();
         resource.properties = Observed::Plain(declaration.clone());
+        resource.public_texts = object.properties[PUBLIC_TEXTS].as_array().cloned().unwrap_or_default();
         for path in scalar_paths(declaration, &Path::root()) {
             if object.secret_paths.iter().any(|secret| secret.contains(&path)) {
                 resource.properties.replace_plain(&path, |_| ObservedLeaf::Secret);

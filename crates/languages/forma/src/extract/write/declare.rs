@@ -203,6 +203,7 @@ impl DeclarationWriter<'_, '_> {
             label,
             stack: stack.as_deref(),
             managed: resource.is_some_and(|resource| resource.found.managed_stack().is_some()),
+            public_texts: resource.map_or(&[], |resource| &resource.found.public_texts),
             mismatched_paths: self.mismatched_paths.get(&key).map_or(&[], Vec::as_slice),
             path: Vec::new(),
             found: WriteFindings::default(),

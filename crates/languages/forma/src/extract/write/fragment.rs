@@ -138,6 +138,7 @@ impl<'a> Fragments<'a> {
             label: "",
             stack: None,
             managed: false,
+            public_texts: &[],
             mismatched_paths: &[],
             path: Vec::new(),
             found: WriteFindings::default(),

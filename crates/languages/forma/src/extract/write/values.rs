@@ -112,6 +112,8 @@ pub(super) struct ValueWriter<'v, 'a> {
     pub(super) stack: Option<&'v str>,
     /// Whether it is a managed resource, whose properties can keep their stored values.
     pub(super) managed: bool,
+    /// The values that are written out even in a secret property.
+    pub(super) public_texts: &'v [Json],
     /// The dotted paths at which an earlier attempt evaluated to other values.
     pub(super) mismatched_paths: &'v [String],
     pub(super) path: Vec<String>,
@@ -165,7 +167,9 @@ impl ValueWriter<'_, '_> {
             Observed::Plain(Json::Null) => Ok(Code::Null.into()),
             Observed::Plain(Json::Array(_)) | Observed::Array(_) => self.array(value, shape, at),
             Observed::Plain(Json::Object(_)) | Observed::Object(_) => self.object(value, shape, at),
-            Observed::Plain(_) if at.secret => self.secret(shape, false, at),
+            Observed::Plain(plain) if at.secret && !self.public_texts.contains(plain) => {
+                self.secret(shape, false, at)
+            }
             Observed::Plain(Json::Bool(truth)) if takes(shape, &[Kind::Boolean, Kind::Other]) => {
                 Ok(Code::Bool(*truth).into())
             }
