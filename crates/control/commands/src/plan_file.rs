@@ -1,6 +1,6 @@
 //! Plan files: a plan that is applied later, exactly as it was shown.
 //!
-//! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
+//! The plan itself is readable. Its secrets, its targets' properties and the other inputs for starting it are encrypted with the
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
 
@@ -20,7 +20,7 @@ use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_core_model::{
     ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
-    SecretSlots, SlotId, StackId, Timestamp, canonical_bytes, read_stored, sha256_hex,
+    SecretSlots, SlotId, StackId, TARGET_TYPE, Timestamp, canonical_bytes, read_stored, sha256_hex,
 };
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::guards::modules::ModuleDecisions;
@@ -46,6 +46,8 @@ const MARK: &str = "formwork_plan";
 const SLOTS: &str = "sealed_secrets";
 /// The member with the encrypted [`Saved`] inputs.
 const REST: &str = "sealed_rest";
+/// The members of a target's step that stay readable.
+const READABLE_OF_TARGETS: [&str; 5] = ["id", "stack", "label", "type_name", "action"];
 
 /// A request to apply a plan file.
 #[derive(Clone, Debug)]
@@ -107,6 +109,9 @@ struct SealedPart {
     /// The plan to run, if the readable one conceals live values that contain a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sealed_plan: Option<Plan>,
+    /// The whole steps of the readable plan's targets, by their positions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    target_steps: Vec<(usize, Json)>,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -202,8 +207,9 @@ impl Formae {
                 earlier_outputs,
                 destroy: None,
                 sealed_plan,
+                target_steps: Vec::new(),
             };
-            let text = self.seal_parts(public, &secrets, &Saved { inputs, own })?;
+            let text = self.seal_parts(public, &secrets, Saved { inputs, own })?;
             Ok((planned, Some(text)))
         })
     }
@@ -248,7 +254,7 @@ impl Formae {
                 inputs: SavedInputs { assumed, ..SavedInputs::default() },
                 own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
             };
-            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &saved)?)))
+            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), saved)?)))
         })
     }
 
@@ -257,9 +263,16 @@ impl Formae {
         &self,
         public: PublicPart,
         secrets: &SecretSlots,
-        rest: &Saved<SealedPart>,
+        mut rest: Saved<SealedPart>,
     ) -> Result<String, ControlError> {
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
+        for (at, step) in document["plan"]["steps"].as_array_mut().into_iter().flatten().enumerate() {
+            if step["type_name"] == TARGET_TYPE {
+                let readable =
+                    READABLE_OF_TARGETS.into_iter().map(|name| (name, step[name].clone())).collect();
+                rest.own.target_steps.push((at, std::mem::replace(step, readable)));
+            }
+        }
         let seal = |under: &Json, slot: &str, value: &[u8]| {
             self.services.key.seal(&associated_data(under, slot), value)
         };
@@ -269,7 +282,7 @@ impl Formae {
         let slots: Vec<(SlotId, Sealed)> = slots.collect();
         document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
         // Bound to everything written so far, so that removing a secret is detected too.
-        let rest = serde_json::to_vec(rest).map_err(|_| unwritable())?;
+        let rest = serde_json::to_vec(&rest).map_err(|_| unwritable())?;
         document[REST] = Json::from(seal(&document, REST, &rest).as_str());
         Ok(format!("{document:#}\n"))
     }
@@ -419,6 +432,9 @@ impl Formae {
         let saved = read_stored(&String::from_utf8_lossy(rest.expose())).map_err(|_| of_another_version())?;
         let Saved { mut inputs, own: mut rest } =
             Saved::<SealedPart>::decode(&saved).map_err(|_| of_another_version())?;
+        for (at, step) in std::mem::take(&mut rest.target_steps) {
+            *document.pointer_mut(&format!("/plan/steps/{at}")).ok_or_else(edited)? = step;
+        }
         let mut public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
         let concealed = rest.sealed_plan.take().map(|plan| std::mem::replace(&mut public.plan, plan));
         if public.plan.format != PLAN_FORMAT {

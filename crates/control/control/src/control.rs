@@ -172,9 +172,9 @@ impl Control {
             let host = host.map(Arc::new);
             // Refuse a store that belongs to another instance key before anything is read or written.
             instance::claim(&*store, &key).await?;
-            store.bind_to_key(key.id().to_string());
             let reader = store.reader();
             let key = instance::with_inheritance(&*reader, key).await?;
+            store.bind_to_key(&key);
             // The work in a restored backup must be paused before any use case can act on it.
             pause_restored(&*store, &key).await?;
             let platform = Platform::new(store.clone(), key.clone());

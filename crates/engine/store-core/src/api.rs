@@ -3,9 +3,9 @@
 use crate::{DomainFailure, DomainJob, HistoryEntry, Locks, ObjectWrite, Reader, StoreError};
 use async_trait::async_trait;
 use formwork_core_model::{
-    ClientToken, Event, Failure, Fence, JournalEntry, Json, NativeId, OperationId, OperationRecord,
-    OperationStatus, OwnerId, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId, StackId, StepId, Stored,
-    Timestamp, TypeName,
+    ClientToken, Event, Failure, Fence, InstanceKey, JournalEntry, Json, NativeId, OperationId,
+    OperationRecord, OperationStatus, OwnerId, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
+    StackId, StepId, Stored, Timestamp, TypeName,
 };
 use std::sync::Arc;
 
@@ -19,9 +19,10 @@ pub trait Store: Send + Sync + 'static {
     /// cursor.
     fn event_signal(&self) -> tokio::sync::watch::Receiver<u64>;
 
-    /// Makes every later write fail unless the store still belongs to the instance key with this id. The check is part
-    /// of the write's transaction, so a process that outlives a rotation stores nothing.
-    fn bind_to_key(&self, key_id: String);
+    /// Makes every later write fail unless the store still belongs to this instance key. The check is part
+    /// of the write's transaction, so a process that outlives a rotation stores nothing. The store also encrypts the
+    /// settings of targets with the key, so it must have its inheritance.
+    fn bind_to_key(&self, key: &InstanceKey);
 
     /// Begins an operation: takes the leases of its locks in id order, checks that the plan's
     /// bases still hold, and stores the operation, its plan, its sealed slots, its new rows, its

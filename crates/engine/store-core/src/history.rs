@@ -42,12 +42,14 @@ pub struct HistoryEntry {
     pub body: Json,
     /// Whether it is mostly the same in each operation, so that a store should share its text.
     pub repeats: bool,
+    /// Whether it may hold a target's setting, so that a store should encrypt it.
+    pub is_private: bool,
 }
 
 impl HistoryEntry {
     /// An entry whose text is not shared.
     pub fn new(key: HistoryKey, body: Json) -> Self {
-        Self { key, body, repeats: false }
+        Self { key, body, repeats: false, is_private: false }
     }
 
     /// An entry that only lists its operation under a key.

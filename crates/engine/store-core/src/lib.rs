@@ -54,7 +54,9 @@ pub use instance::InstanceRecord;
 pub use locks::{Lock, Locks, TargetAccess};
 pub use mem::{Durability, Fault, MemOptions, MemStore};
 pub use reader::{KeyRange, ListQuery, OpenOperation, Page, Reader};
-pub use record::{Original, Record, RecordNames, StoredRecord, UnreadableRecord, encode_over};
+pub use record::{
+    ENCRYPTED_MEMBERS, Original, Record, RecordNames, StoredRecord, UnreadableRecord, encode_over,
+};
 pub use restored::{RestoreRecord, RestoreStage, is_restored, mark_restored};
 pub use review::{OperationEnd, REVIEW_TYPE, ReviewStatus};
 pub use stack_index::{STACK_LABEL_KEY, STACK_TYPE, StackFacet, index_links};

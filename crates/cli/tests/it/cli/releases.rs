@@ -151,6 +151,24 @@ fn the_data_of_0_5_0_opens_whole() {
 }
 
 #[test]
+fn the_settings_of_a_target_are_encrypted_by_the_migration_and_survive_a_rotation() {
+    const SETTING: &str = r#""Root":"/tmp/formwork-fixture."#;
+    let release = Release::unpack("0.5.0");
+    let data = release.place.join("data");
+    assert!(!canary::in_files(&[SETTING], &data).is_empty());
+
+    let targets = release.run(&["inventory", "targets", "--json"]).ok().json();
+    assert!(targets.to_string().contains(SETTING), "{targets}");
+    assert_eq!(canary::in_files(&[SETTING], &data), [""; 0]);
+
+    release.run(&["apply", "big.pkl", "--yes"]).ok();
+    release.run(&["admin", "rotate-key"]).ok();
+    release.run(&["plan", "site.pkl", "--detailed-exitcode"]).ok();
+    release.assert_formation_is_unchanged();
+    assert_eq!(canary::in_files(&[SETTING], &data), [""; 0]);
+}
+
+#[test]
 fn without_the_instance_key_nothing_is_migrated() {
     let release = Release::unpack("0.4.0");
     let key = release.place.join("data/instance.key");

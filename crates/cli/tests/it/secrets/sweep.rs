@@ -30,6 +30,8 @@ const CLOSED_DIRECTORY: &str = "Yz4ClOsEdCaNaRy1yCo2";
 const OBJECT_VARIABLE: &str = "Za5ObJeCtCaNaRy2zDn3";
 /// The text of an ordinary unmanaged file, which only `extract` may write.
 const CONTENT: &str = "Bc6CoNtEnTcAnArY3aEm";
+/// A target's setting with an ordinary name, which is shown but never stored in the clear.
+const SETTING: &str = "De7SeTtInGcAnArY4bFl";
 const CANARIES: [&str; 15] = [
     CONTENT,
     VARIABLE,
@@ -56,7 +58,7 @@ import "@formae/formae.pkl"
 import "generic.pkl"
 import "target.pkl" as cloud
 
-class Settings {{ @formae.Sensitive word: String }}
+class Settings {{ @formae.Sensitive word: String; motto: String }}
 properties: Settings
 
 local here = new formae.Target {{
@@ -74,6 +76,8 @@ forma {{
     discoverable = false
     config = new Dynamic {{
       address = "gateway.invalid"
+      motto = properties.motto + "{note}"
+      lanes = new Listing {{ new Dynamic {{ colour = "{SETTING}{note}" }} }}
       proxy = "http://ada:{PROXY}@proxy.invalid"
       header = new Listing {{ new Dynamic {{ name = "Authorization"; value = "Bearer {HEADER}{note}" }} }}
       headers = new Mapping {{ ["Cookie"] = "{HEADER}" }}
@@ -95,9 +99,10 @@ forma {{
 
 fn template() -> Value {
     let execute = json!({ "url": "https://tool.invalid", "method": "GET", "headers": { "Authorization": TOOL_HEADER } });
-    let config = json!({ "header": [{ "name": "Authorization", "value": HEADER }] });
+    let config =
+        json!({ "header": [{ "name": "Authorization", "value": HEADER }], "motto": { "param": "Motto" } });
     json!({
-        "parameters": { "Key": { "type": "string", "no_echo": true } },
+        "parameters": { "Key": { "type": "string", "no_echo": true }, "Motto": { "type": "string", "default": SETTING } },
         "resources": {
             "Key": { "type": "secret", "properties": { "name": "key", "value": { "param": "Key" } } },
             "Tool": { "type": "tool", "properties": { "name": "call", "type": "http", "execute": execute } },
@@ -224,7 +229,7 @@ fn may_not_show(request: &str) -> &'static [&'static str] {
 }
 
 fn deploy(sweep: &mut Sweep<'_>, world: &World) {
-    world.home.write("secrets.json", json!({ "word": VARIABLE }).to_string());
+    world.home.write("secrets.json", json!({ "word": VARIABLE, "motto": SETTING }).to_string());
     for note in ["first", "second"] {
         world.home.write("main.pkl", forma(world, note));
         for command in
@@ -290,10 +295,14 @@ fn no_canary_from_any_entrance_comes_out() {
     assert_eq!(world.value("a", "app", "text"), format!("login={VARIABLE}"));
     let code = fs::read_to_string(out.join("pkl/main.pkl")).expect("it is written");
     assert!([CONTENT, "closed/key", "theirs"].iter().all(|part| code.contains(part)), "{code}");
+    assert!(sweep.run("inventory targets --json").ok().stdout.contains(SETTING));
 
     let backup = Command::new("gzip").arg("-dc").arg(out.join("backup.gz")).output().expect("gzip runs");
     assert!(backup.status.success());
     sweep.search(&CANARIES, "the backup", &backup.stdout);
+    sweep.search(&[SETTING], "the backup", &backup.stdout);
+    sweep.search(&[SETTING], "the plan file", &fs::read(out.join("saved.plan")).expect("it is written"));
+    sweep.hits.extend(canary::in_files(&[SETTING], &home.data()));
     sweep.search(&CANARIES, "the server's log", home.agent_log().as_bytes());
     sweep.hits.extend(canary::in_files(&CANARIES, &home.data()));
     sweep.hits.extend(canary::in_files(may_not_show("extract"), &out));

@@ -42,6 +42,7 @@ pub fn pause<'a>(
     Box::pin(async move {
         let store = stores::open(context, settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
+        store.bind_to_key(&key);
         Ok(formwork_control::pause_restored(&*store, &key).await?)
     })
 }

@@ -72,6 +72,19 @@ async fn a_plan_and_the_state_have_the_address_and_the_names_of_headers_but_not_
 }
 
 #[tokio::test]
+async fn a_plan_file_has_no_setting_in_the_clear_and_still_shows_them() {
+    let (world, _) = empty_world().await;
+    let formae = &world.control.formae;
+    let (_, text) = formae.seal_plan(&world.admin, &world.request(declared())).await.unwrap();
+    let text = text.unwrap();
+    assert!(!text.contains("consul.example"), "{text}");
+
+    let shown = formae.show_plan_file(&world.admin, &text).await.unwrap();
+    let step = shown.plan.steps.iter().find(|step| step.is_target()).unwrap();
+    assert_eq!(step.as_target().config().unwrap().masked(), config(&mask()));
+}
+
+#[tokio::test]
 async fn the_migration_encrypts_a_header_and_leaves_nothing_to_plan() {
     let (world, store) = empty_world().await;
     world.apply(declared()).await.unwrap();

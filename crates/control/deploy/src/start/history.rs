@@ -33,7 +33,10 @@ impl Starter {
             provenance(person_of(&*self.services.reader, principal).await?, principal, prepared, review);
         about.is_served = self.engine.is_server();
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
-        let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
+        // A variable may be the value of a target's setting.
+        let is_private = !about.variables.is_empty();
+        let mut entries =
+            vec![HistoryEntry { is_private, ..HistorySubject::About(&plan.project).entry(&about) }];
         let settings = StoredSettings::new(self.services.conventions, prepared);
         if !settings.is_empty() {
             entries.push(HistorySubject::Settings(&plan.project).entry(&settings));
@@ -124,7 +127,8 @@ fn add_entries(
         if let Some(mut entry) = PropertyEntry::from_step(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
             prepared.stack_secrets.index.mask_change(entry.live.as_mut(), None, &path, &[]);
-            entries.push(HistorySubject::Property(row.id, &path).entry(&entry));
+            let entry = HistorySubject::Property(row.id, &path).entry(&entry);
+            entries.push(HistoryEntry { is_private: step.is_target(), ..entry });
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     Store, StoreError, TakenOver, Unit, rules,
 };
 use async_trait::async_trait;
-use formwork_core_model::{ClientToken, Fence, Json, OperationId, OwnerId, StackId, Timestamp};
+use formwork_core_model::{ClientToken, Fence, InstanceKey, Json, OperationId, OwnerId, StackId, Timestamp};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -43,8 +43,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns a channel that holds the number of the newest stored event.
     fn signal(&self) -> watch::Receiver<u64>;
 
-    /// Implements [`Store::bind_to_key`]. A database whose key cannot be rotated has nothing to check.
-    fn expect_key(&self, _key_id: String) {}
+    /// Implements [`Store::bind_to_key`]. A database in memory has nothing to check or to encrypt.
+    fn use_key(&self, _key: &InstanceKey) {}
 
     /// Runs a job in a transaction of its own. The changes are durable when this returns `Ok`, and are rolled
     /// back if the job fails.
@@ -68,8 +68,8 @@ impl<B: Backend> Store for B {
         self.signal()
     }
 
-    fn bind_to_key(&self, key_id: String) {
-        self.expect_key(key_id);
+    fn bind_to_key(&self, key: &InstanceKey) {
+        self.use_key(key);
     }
 
     async fn begin(&self, begin: Begin) -> Result<Begun, StoreError> {

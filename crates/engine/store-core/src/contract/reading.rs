@@ -269,7 +269,12 @@ pub async fn history_entries_come_by_key_newest_first(world: &dyn World) {
     let key = HistoryKey::new("test", "proj", &"long\0".repeat(2_000));
     let body = |name: &str| serde_json::json!({ "of": name, "large": "x".repeat(5_000), "number": 7 });
     for (name, repeats) in [("z", Some(false)), ("y", None), ("x", Some(true))] {
-        let entry = repeats.map(|repeats| HistoryEntry { key: key.clone(), body: body(name), repeats });
+        let entry = repeats.map(|repeats| HistoryEntry {
+            is_private: false,
+            key: key.clone(),
+            body: body(name),
+            repeats,
+        });
         let mut asked = Begin { history: Vec::from_iter(entry), ..begin(name, &[name]) };
         asked.operation.names = vec!["site".into()];
         begun(&*store, asked).await;

@@ -21,6 +21,9 @@ use std::sync::Arc;
 
 const RESTORE_A_BACKUP: &str = "restore a backup";
 
+/// The member of a stored document that holds its encrypted members. Only a store without its key passes it on.
+pub const ENCRYPTED_MEMBERS: &str = "$encrypted";
+
 /// The document of one type of object.
 ///
 /// A new member needs `#[serde(default)]`, or a [`Conversion`](crate::Conversion) that adds it. The functions that
@@ -281,6 +284,10 @@ fn decode<T: DeserializeOwned>(document: &Json) -> Result<T, Option<String>> {
     // Serde would also read a struct from an array, and from an empty one if all its fields have defaults.
     if !document.is_object() {
         return Err(None);
+    }
+    // The members in it would seem to be missing, and so get their defaults.
+    if document.get(ENCRYPTED_MEMBERS).is_some() {
+        return Err(Some(ENCRYPTED_MEMBERS.to_owned()));
     }
     serde_path_to_error::deserialize(document).map_err(|error| {
         let path = error.path();

@@ -176,7 +176,8 @@ impl Connection for PostgresConnection {
             );
         }
         let sql = "VACUUM (FULL, ANALYZE) formwork.objects, formwork.rows, formwork.plans, formwork.journal, \
-                   formwork.history, formwork.events, formwork.operations, formwork.object_effects, formwork.blobs";
+                   formwork.history, formwork.events, formwork.operations, formwork.object_effects, formwork.blobs, \
+                   formwork.saved_plans";
         self.with("compacting its tables", |session| session.execute(sql, &[])).map(drop)
     }
 }

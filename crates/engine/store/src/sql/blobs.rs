@@ -2,9 +2,12 @@
 //!
 //! A packed record is `#`, a line with its [`Header`], and its text unless that is in chunks. In the text, `@` and
 //! the number of a blob stand for a large string. Packing loses nothing. Only pruning deletes blobs.
+//!
+//! The members with a target's properties are *private*, and are encrypted. In chunks they are a blob like a large string.
+//! Elsewhere they are in the header, and `!` stands for them.
 
 use super::relative::{absolute, chunks, relative, tokens};
-use super::{SqlTables, decode, params};
+use super::{Cipher, SqlTables, decode, params};
 use crate::StoreError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use flate2::Compression;
@@ -13,12 +16,19 @@ use formwork_core_model::{STORED_DEPTH, Unreadable};
 use formwork_store_core::backend::StoreResult;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 
 /// The length in bytes from which a string is stored once.
 const LARGE: usize = 4 << 10;
+
+/// The text in the step, the object or the open call of a target that precedes its properties.
+pub(super) const OF_TARGET: &str = r#""type_name":"target""#;
+
+/// The members with which those properties may begin. All later members are private too.
+const FIRST_PRIVATE: [&str; 5] = [r#""sent""#, r#""inputs""#, r#""before""#, r#""after""#, r#""patch""#];
 
 /// The tables whose column `body` may be packed.
 pub(super) const PACKED: [&str; 5] = ["rows", "plans", "journal", "events", "history"];
@@ -32,6 +42,8 @@ pub(super) enum Sharing<'a> {
     Values,
     /// All of it, in chunks. It belongs to the operation with this id.
     Whole(&'a str),
+    /// None, because all of it is private.
+    Private,
 }
 
 /// The list of the blobs that a packed record consists of.
@@ -49,9 +61,12 @@ struct Header {
     name: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     first: Vec<i64>,
+    /// The encrypted parts of its text, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    private: Vec<String>,
 }
 
-/// Whether a stored record refers to blobs.
+/// Whether a stored record has a header.
 pub(super) fn is_packed(body: &str) -> bool {
     body.starts_with('#')
 }
@@ -67,23 +82,50 @@ pub(super) fn blobs_of(body: &str) -> Option<impl Iterator<Item = u64> + use<>> 
     split(body).map(|(header, _)| header.values.into_iter().chain(header.chunks))
 }
 
-/// Writes JSON, and offers each large string to `share` as soon as it ends, so that the text never holds two.
+/// A part of a record that may be stored outside its text.
+#[derive(Clone, Copy)]
+enum Part<'a> {
+    Large(&'a str),
+    Private(&'a str),
+}
+
+/// Writes JSON, and offers each part to `replace` as soon as it ends, so that the text never holds two.
 /// Fails beyond [`STORED_DEPTH`], which spares a large record a second pass.
 struct Extractor<'a, F> {
     out: &'a RefCell<Vec<u8>>,
     start: usize,
     depth: usize,
-    share: F,
+    /// Whether it looks for private members.
+    has_key: bool,
+    /// Whether the last type that was named is that of targets.
+    is_in_target: bool,
+    /// Where the private members of an open object begin, and its depth.
+    private: Option<(usize, usize)>,
+    replace: F,
 }
 
-impl<F> Extractor<'_, F> {
+impl<'a, F: FnMut(Part<'_>) -> io::Result<Option<String>>> Extractor<'a, F> {
+    fn new(out: &'a RefCell<Vec<u8>>, has_key: bool, replace: F) -> Self {
+        Self { out, start: 0, depth: 0, has_key, is_in_target: false, private: None, replace }
+    }
+
+    /// Offers the text from `start` on, and writes the token that stands for it.
+    fn offer(&mut self, start: usize, part: fn(&str) -> Part<'_>) -> io::Result<()> {
+        let mut out = self.out.borrow_mut();
+        if let Some(token) = (self.replace)(part(str::from_utf8(&out[start..]).map_err(io::Error::other)?))? {
+            out.truncate(start);
+            out.extend_from_slice(token.as_bytes());
+        }
+        Ok(())
+    }
+
     fn descend(&mut self) -> io::Result<()> {
         self.depth += 1;
         if self.depth > STORED_DEPTH { Err(io::Error::other(Unreadable::TooDeep)) } else { Ok(()) }
     }
 }
 
-impl<F: FnMut(&str) -> io::Result<Option<u64>>> serde_json::ser::Formatter for Extractor<'_, F> {
+impl<F: FnMut(Part<'_>) -> io::Result<Option<String>>> serde_json::ser::Formatter for Extractor<'_, F> {
     fn begin_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
         self.descend()?;
         writer.write_all(b"[")
@@ -100,8 +142,19 @@ impl<F: FnMut(&str) -> io::Result<Option<u64>>> serde_json::ser::Formatter for E
     }
 
     fn end_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        if let Some((start, _)) = self.private.take_if(|(_, depth)| *depth == self.depth) {
+            self.offer(start, |members| Part::Private(members))?;
+        }
         self.depth -= 1;
         writer.write_all(b"}")
+    }
+
+    fn end_object_key<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
+        let is_written = |name: &&str| self.out.borrow()[self.start..] == *name.as_bytes();
+        if self.is_in_target && self.private.is_none() && FIRST_PRIVATE.iter().any(is_written) {
+            self.private = Some((self.start, self.depth));
+        }
+        Ok(())
     }
 
     fn begin_string<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
@@ -111,14 +164,16 @@ impl<F: FnMut(&str) -> io::Result<Option<u64>>> serde_json::ser::Formatter for E
 
     fn end_string<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
         writer.write_all(b"\"")?;
-        let mut out = self.out.borrow_mut();
-        if out.len() - self.start >= LARGE
-            && let Some(blob) = (self.share)(str::from_utf8(&out[self.start..]).map_err(io::Error::other)?)?
-        {
-            out.truncate(self.start);
-            write!(out, "@{blob}")?;
+        if self.private.is_some() {
+            return Ok(());
         }
-        Ok(())
+        let out = self.out.borrow();
+        if self.has_key && out[..self.start].ends_with(br#""type_name":"#) {
+            self.is_in_target = out.ends_with(OF_TARGET.as_bytes());
+        }
+        let is_large = out.len() - self.start >= LARGE;
+        drop(out);
+        if is_large { self.offer(self.start, |string| Part::Large(string)) } else { Ok(()) }
     }
 }
 
@@ -155,18 +210,14 @@ impl SqlTables<'_> {
         let mut header = Header::default();
         // The serialiser passes on only I/O errors, so an error of the store is kept here.
         let mut fault = None;
-        let share = |value: &str| {
-            let hash = hash('v', value);
-            let blob = self.find_blob(&hash).and_then(|found| match (found, sharing) {
-                (Some(_), _) | (None, Sharing::Known) => Ok(found),
-                (None, _) => self.insert_blob(&hash, value).map(Some),
-            });
-            blob.inspect(|blob| header.values.extend(*blob)).map_err(|error| {
+        let has_key = self.cipher.0.is_some();
+        let replace = |part: Part<'_>| {
+            self.put_part(part, sharing, &mut header).map_err(|error| {
                 fault = Some(error);
                 io::Error::from(io::ErrorKind::Other)
             })
         };
-        let extractor = Extractor { out: &out, start: 0, depth: 0, share };
+        let extractor = Extractor::new(&out, has_key, replace);
         let written = record.serialize(&mut serde_json::Serializer::with_formatter(Output(&out), extractor));
         written.map_err(|error| fault.unwrap_or_else(|| unreadable(error.to_string())))?;
         let mut text = String::from_utf8(out.into_inner()).map_err(|error| unreadable(error.to_string()))?;
@@ -180,11 +231,40 @@ impl SqlTables<'_> {
                     .map(|chunk| self.put_chunk(chunk))
                     .collect::<StoreResult<_>>()?;
             }
-            Sharing::Known | Sharing::Values if header.values.is_empty() => return Ok(text),
-            Sharing::Known | Sharing::Values => {}
+            Sharing::Private if has_key => {
+                header.private = vec![self.cipher.encrypt(&text)];
+                "!".clone_into(&mut text);
+            }
+            _ if header.values.is_empty() && header.private.is_empty() => return Ok(text),
+            _ => {}
         }
         let header = serde_json::to_string(&header).map_err(|error| unreadable(error.to_string()))?;
         Ok(format!("#{header}\n{text}"))
+    }
+
+    /// Stores a part outside its record's text, and returns the token that stands for it; `None` if it stays there.
+    fn put_part(
+        &mut self,
+        part: Part<'_>,
+        sharing: Sharing<'_>,
+        header: &mut Header,
+    ) -> StoreResult<Option<String>> {
+        let blob = match (part, sharing, &self.cipher.0) {
+            (_, Sharing::Private, _) => None,
+            (Part::Large(value), Sharing::Known, _) => self.find_blob(&hash('v', value))?,
+            (Part::Large(value), ..) => Some(self.put_blob(&hash('v', value), |_| value.into())?),
+            // The digest is keyed, so that it confirms no guess.
+            (Part::Private(members), Sharing::Whole(_), Some(key)) => {
+                let hash = format!("p{}", key.digest(members.as_bytes()).hex());
+                Some(self.put_blob(&hash, |cipher| cipher.encrypt(members).into())?)
+            }
+            (Part::Private(members), ..) => {
+                header.private.push(self.cipher.encrypt(members));
+                return Ok(Some("!".to_owned()));
+            }
+        };
+        header.values.extend(blob);
+        Ok(blob.map(|blob| format!("@{blob}")))
     }
 
     /// A record from its stored form, packed or not.
@@ -222,19 +302,26 @@ impl SqlTables<'_> {
             }
             text = absolute(&text, &header.name, &header.first).ok_or_else(damaged)?;
         }
-        if header.values.is_empty() {
+        if header.values.is_empty() && header.private.is_empty() {
             return Ok(text);
         }
+        let cipher = self.cipher.clone();
+        let mut private = header.private.iter();
         let mut whole = String::new();
         for token in tokens(&text) {
+            if token == "!" {
+                whole.push_str(&cipher.decrypt(kind, id, private.next().ok_or_else(damaged)?)?);
+                continue;
+            }
             let Some(blob) = token.strip_prefix('@') else {
                 whole.push_str(token);
                 continue;
             };
             let blob: u64 = blob.parse().map_err(|_| damaged())?;
-            let sql = "SELECT CASE WHEN CAST(octet_length(body) AS BIGINT) <= $1 THEN body END FROM blobs WHERE id = $2";
+            let sql = "SELECT CASE WHEN CAST(octet_length(body) AS BIGINT) <= $1 OR substr(body, 1, 1) = 'v' \
+                       THEN body END FROM blobs WHERE id = $2";
             let found = self.one(sql, params![longest, blob], |row| {
-                whole.push_str(row.maybe_text(0)?.unwrap_or("\"\""));
+                whole.push_str(&cipher.decrypt(kind, id, row.maybe_text(0)?.unwrap_or("\"\""))?);
                 Ok(())
             })?;
             found.ok_or_else(damaged)?;
@@ -253,6 +340,14 @@ impl SqlTables<'_> {
             .read_to_end(&mut deflated)
             .map_err(|error| StoreError::Fault { doing: "compressing a record", source: Box::new(error) })?;
         self.insert_blob(&hash, &BASE64_STANDARD.encode(deflated))
+    }
+
+    /// The id of the blob with this hash, which is stored unless it exists.
+    fn put_blob<'t>(&mut self, hash: &str, body: impl FnOnce(&Cipher) -> Cow<'t, str>) -> StoreResult<u64> {
+        match self.find_blob(hash)? {
+            Some(found) => Ok(found),
+            None => self.insert_blob(hash, &body(&self.cipher)),
+        }
     }
 
     fn find_blob(&mut self, hash: &str) -> StoreResult<Option<u64>> {
@@ -284,7 +379,7 @@ mod tests {
         for level in 0..STORED_DEPTH + 2 {
             record = if level % 2 == 0 { json!([{}, record]) } else { json!({ "a": [], "b": record }) };
             let out = RefCell::default();
-            let extractor = Extractor { out: &out, start: 0, depth: 0, share: |_: &str| Ok(None) };
+            let extractor = Extractor::new(&out, false, |_: Part<'_>| Ok(None));
             let mut serializer = serde_json::Serializer::with_formatter(Output(&out), extractor);
             assert_eq!(record.serialize(&mut serializer).is_ok(), is_storable(&record.to_string()));
         }

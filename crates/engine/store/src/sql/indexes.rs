@@ -93,12 +93,13 @@ impl SqlTables<'_> {
     /// Adds the links that index the records of stacks. An unreadable record is skipped: it gives an error wherever it is
     /// used.
     pub(super) fn index_stacks(&mut self) -> StoreResult<()> {
+        let cipher = self.cipher.clone();
         let mut last = String::new();
         loop {
             let records = self.all(
                 &format!("SELECT {OBJECT} FROM objects WHERE type = $1 AND id > $2 ORDER BY id LIMIT $3"),
                 params![STACK_TYPE, &last, BATCH],
-                |found| Ok((found.text(0)?.to_owned(), object(found))),
+                |found| Ok((found.text(0)?.to_owned(), object(&cipher, found))),
             )?;
             let Some((end, _)) = records.last() else { return Ok(()) };
             last.clone_from(end);
@@ -183,7 +184,8 @@ impl IndexTables for SqlTables<'_> {
     fn objects_by_id(&mut self, ids: &[String]) -> StoreResult<Vec<StoredObject>> {
         let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
         let sql = format!("{WANTED} SELECT {OBJECT} FROM wanted w CROSS JOIN objects WHERE id = w.value");
-        self.for_values(&sql, &ids, &[], object)
+        let cipher = self.cipher.clone();
+        self.for_values(&sql, &ids, &[], |row| object(&cipher, row))
     }
 
     fn rows_of_stacks(&mut self, stacks: &[StackId]) -> StoreResult<Vec<Row>> {

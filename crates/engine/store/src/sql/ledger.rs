@@ -90,10 +90,17 @@ impl RowTables for SqlTables<'_> {
             params![stack.as_str()],
             stored,
         )?;
-        if texts.iter().any(|(_, body)| is_packed(body)) {
-            return texts.into_iter().map(|(id, body)| self.unpack("row", &id, &body)).collect();
+        if !texts.iter().any(|(_, body)| is_packed(body)) {
+            return decode_rows(&texts);
         }
-        decode_rows(&texts)
+        let mut rows = Vec::with_capacity(texts.len());
+        for run in texts.chunk_by(|(_, first), (_, second)| !is_packed(first) && !is_packed(second)) {
+            match run {
+                [(id, body)] => rows.push(self.unpack("row", id, body)?),
+                plain => rows.extend(decode_rows(plain)?),
+            }
+        }
+        Ok(rows)
     }
 
     fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>> {

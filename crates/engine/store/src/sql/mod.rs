@@ -5,6 +5,7 @@
 
 pub mod admin;
 mod blobs;
+mod encryption;
 mod history;
 mod indexes;
 mod ledger;
@@ -21,6 +22,7 @@ pub(crate) use schema::{Dialect, create_or_check};
 pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;
+use encryption::Cipher;
 use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
 use formwork_store_core::backend::StoreResult;
 use serde::{Serialize, de::DeserializeOwned};
@@ -133,11 +135,12 @@ pub(crate) struct SqlTables<'a> {
     now: Option<Timestamp>,
     /// The last event that the job stored.
     last_event: Option<u64>,
+    cipher: Cipher,
 }
 
 impl<'a> SqlTables<'a> {
     pub(crate) fn new(tx: &'a mut dyn SqlTx) -> Self {
-        Self { tx, now: None, last_event: None }
+        Self { tx, now: None, last_event: None, cipher: Cipher::default() }
     }
 
     fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {

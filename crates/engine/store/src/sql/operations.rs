@@ -220,7 +220,8 @@ impl OperationTables for SqlTables<'_> {
             self.one("SELECT number FROM operations WHERE id = $1", params![id], |row| row.number(0))?;
         let Some(number) = number else { return Ok(()) };
         for entry in entries {
-            let sharing = if entry.repeats { Sharing::Whole(id) } else { Sharing::Values };
+            let shared = if entry.repeats { Sharing::Whole(id) } else { Sharing::Values };
+            let sharing = if entry.is_private { Sharing::Private } else { shared };
             let body = self.pack("history of", id, &entry.body, sharing)?;
             self.execute(
                 "INSERT INTO history (key, number, body) VALUES ($1, $2, $3)",
@@ -269,6 +270,7 @@ impl OperationTables for SqlTables<'_> {
 
     fn saved_plan(&mut self, hash: &PlanHash) -> StoreResult<Option<SavedPlan>> {
         let id = hash.to_string();
+        let cipher = self.cipher.clone();
         self.one(
             "SELECT project, created_at, plan, slots, request FROM saved_plans WHERE hash = $1",
             params![&id],
@@ -277,9 +279,9 @@ impl OperationTables for SqlTables<'_> {
                     hash: *hash,
                     project: row.text(0)?.into(),
                     created_at: row.time(1)?,
-                    plan: Arc::new(decode("saved plan", &id, row.text(2)?)?),
+                    plan: Arc::new(cipher.decode("saved plan", &id, row.text(2)?)?),
                     slots: decode("saved plan", &id, row.text(3)?)?,
-                    request: decode("saved plan", &id, row.text(4)?)?,
+                    request: cipher.decode("saved plan", &id, row.text(4)?)?,
                 })
             },
         )
@@ -296,9 +298,9 @@ impl OperationTables for SqlTables<'_> {
                 &id,
                 plan.project.as_str(),
                 plan.created_at,
-                &encode("saved plan", &id, &plan.plan)?,
+                &self.cipher.encode("saved plan", &id, &plan.plan)?,
                 &encode("saved plan", &id, &plan.slots)?,
-                &encode("saved plan", &id, &plan.request)?,
+                &self.cipher.encode("saved plan", &id, &plan.request)?,
             ],
         )?;
         Ok(())

@@ -5,8 +5,8 @@
 
 use super::blobs::is_packed;
 use super::history::numbered;
-use super::{Param, SqlRow, SqlTables, decode, encode, params};
-use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
+use super::{Cipher, Param, SqlRow, SqlTables, decode, encode, params};
+use crate::{AuditRecord, ENCRYPTED_MEMBERS, Link, ListQuery, Page, StoredObject, UniqueKey};
 use formwork_core_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
 use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, StoreResult};
 
@@ -21,13 +21,13 @@ fn project(column: &str) -> Option<ProjectId> {
 
 pub(super) const OBJECT: &str = "id, type, project, doc, version, created_at, updated_at";
 
-pub(super) fn object(row: &dyn SqlRow) -> StoreResult<StoredObject> {
+pub(super) fn object(cipher: &Cipher, row: &dyn SqlRow) -> StoreResult<StoredObject> {
     let id = row.text(0)?;
     Ok(StoredObject {
         id: id.to_owned(),
         type_name: row.text(1)?.to_owned(),
         project: project(row.text(2)?),
-        doc: decode("object", id, row.text(3)?)?,
+        doc: cipher.decode_document(row.text(1)?, id, row.text(3)?)?,
         version: row.number(4)?,
         created_at: row.time(5)?,
         updated_at: row.time(6)?,
@@ -58,10 +58,11 @@ fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
 
 impl ObjectTables for SqlTables<'_> {
     fn object(&mut self, id: &str) -> StoreResult<Option<StoredObject>> {
+        let cipher = self.cipher.clone();
         self.one(
             "SELECT id, type, project, doc, version, created_at, updated_at FROM objects WHERE id = $1",
             params![id],
-            object,
+            |row| object(&cipher, row),
         )
     }
 
@@ -73,7 +74,7 @@ impl ObjectTables for SqlTables<'_> {
                 &object.id,
                 &object.type_name,
                 place(object.project.as_ref()),
-                &encode("object", &object.id, &object.doc)?,
+                &self.cipher.encode_document(object)?,
                 object.version,
                 object.created_at,
                 object.updated_at,
@@ -85,12 +86,7 @@ impl ObjectTables for SqlTables<'_> {
     fn update_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         self.execute(
             "UPDATE objects SET doc = $1, version = $2, updated_at = $3 WHERE id = $4",
-            params![
-                &encode("object", &object.id, &object.doc)?,
-                object.version,
-                object.updated_at,
-                &object.id
-            ],
+            params![&self.cipher.encode_document(object)?, object.version, object.updated_at, &object.id],
         )?;
         Ok(())
     }
@@ -153,10 +149,11 @@ impl ObjectTables for SqlTables<'_> {
         let limit = params.len() + 1;
         let offset = params.len() + 2;
         params.extend([Param::from(query.limit), Param::from(query.offset)]);
+        let cipher = self.cipher.clone();
         let items = self.all(
             &format!("SELECT {OBJECT} {condition} ORDER BY number LIMIT ${limit} OFFSET ${offset}"),
             &params,
-            object,
+            |row| object(&cipher, row),
         )?;
         Ok(Page { total: total.unwrap_or(items.len()), items })
     }
@@ -297,6 +294,12 @@ impl RecordTables for SqlTables<'_> {
                         for (sequence, event) in numbered(run, last.parse().unwrap_or_default()) {
                             each(table, &[&sequence.to_string(), &encode(table, last, &event)?]);
                         }
+                    }
+                    ("object", [id, type_name, project, doc, rest @ ..])
+                        if doc.contains(ENCRYPTED_MEMBERS) =>
+                    {
+                        let doc = self.cipher.decode_document(type_name, id, doc)?.to_string();
+                        each(table, &[&[*id, *type_name, *project, doc.as_str()], rest].concat());
                     }
                     _ => each(table, &fields),
                 }

@@ -1,8 +1,9 @@
 //! A store over a SQL database: hands jobs to the threads that own its connections.
 
 use super::worker::{Connection, JobError, JobResult, Readers, Writer};
-use super::{Control, SqlTables};
+use super::{Cipher, Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
+use formwork_core_model::InstanceKey;
 use formwork_store_core::Record as _;
 use formwork_store_core::backend::{Backend, Snapshots, StoreResult, Tables, Write};
 use std::fmt;
@@ -18,8 +19,6 @@ pub struct SqlStore<Database> {
     writer: Writer,
     reader: Arc<SqlReader>,
     signal: watch::Sender<u64>,
-    /// The id of the instance key that this process uses.
-    key_id: OnceLock<Arc<str>>,
     database: PhantomData<fn() -> Database>,
 }
 
@@ -32,6 +31,8 @@ impl<Database> fmt::Debug for SqlStore<Database> {
 /// The reading side of a store in a SQL database.
 pub struct SqlReader {
     readers: Readers,
+    /// The instance key that this process uses.
+    key: OnceLock<InstanceKey>,
 }
 
 impl<Database> SqlStore<Database> {
@@ -42,8 +43,11 @@ impl<Database> SqlStore<Database> {
         writer.control(Control::Commit)?;
         let signal = watch::Sender::new(newest);
         let writer = Writer::start(writer, signal.clone()).map_err(no_thread)?;
-        let reader = Arc::new(SqlReader { readers: Readers::start(reading).map_err(no_thread)? });
-        Ok(Self { writer, reader, signal, key_id: OnceLock::new(), database: PhantomData })
+        let reader = Arc::new(SqlReader {
+            readers: Readers::start(reading).map_err(no_thread)?,
+            key: OnceLock::new(),
+        });
+        Ok(Self { writer, reader, signal, database: PhantomData })
     }
 }
 
@@ -57,10 +61,14 @@ fn no_thread(error: std::io::Error) -> StoreError {
 struct KeyRotated;
 
 /// Fails if the store belongs to another key than the expected one.
-fn require_key(tables: &mut dyn Tables, expected: Option<&str>, doing: &'static str) -> StoreResult<()> {
+fn require_key(
+    tables: &mut dyn Tables,
+    expected: Option<&InstanceKey>,
+    doing: &'static str,
+) -> StoreResult<()> {
     let Some(expected) = expected else { return Ok(()) };
     let record = InstanceRecord::decode_found(tables.object(InstanceRecord::ID)?)?;
-    if record.is_some_and(|record| record.doc.key_id != expected) {
+    if record.is_some_and(|record| record.doc.key_id != expected.id().to_string()) {
         return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
     }
     Ok(())
@@ -77,9 +85,8 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         self.signal.subscribe()
     }
 
-    /// Makes every later write check that the store still belongs to the instance key with this id.
-    fn expect_key(&self, key_id: String) {
-        self.key_id.get_or_init(|| key_id.into());
+    fn use_key(&self, key: &InstanceKey) {
+        self.reader.key.get_or_init(|| key.clone());
     }
 
     /// Queues a job for the writing thread, and waits until the transaction that includes it has been committed.
@@ -93,12 +100,15 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         E: From<StoreError> + Send + 'static,
     {
         let Write { doing, .. } = write;
-        let key_id = self.key_id.get().cloned();
+        let key = self.reader.key.get().cloned();
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let done = match tables {
-                Ok(tables) => match require_key(tables, key_id.as_deref(), doing) {
-                    Ok(()) => job(tables),
+                Ok(tables) => match require_key(tables, key.as_ref(), doing) {
+                    Ok(()) => {
+                        tables.cipher = Cipher(key);
+                        job(tables)
+                    }
                     Err(error) => Err(error.into()),
                 },
                 Err(lost) => Err(lost.while_(doing).into()),
@@ -127,10 +137,14 @@ impl Snapshots for SqlReader {
         job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         const DOING: &str = "reading";
+        let key = self.key.get().cloned();
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let read = match tables {
-                Ok(tables) => job(tables),
+                Ok(tables) => {
+                    tables.cipher = Cipher(key);
+                    job(tables)
+                }
                 Err(lost) => Err(lost.while_(DOING)),
             };
             drop(answer.send(read));

@@ -380,7 +380,7 @@ fn a_process_that_outlives_a_rotation_stores_nothing() {
         pairs.push((Arc::new(store), ledger));
     }
     for (store, mut ledger) in pairs {
-        store.bind_to_key(key(1).id().to_string());
+        store.bind_to_key(&key(1));
         place.runtime.block_on(store.audit(given::audit("before", None))).unwrap();
         ledger.rotate_key(&key(1), &key(2)).unwrap();
         place.runtime.block_on(async {

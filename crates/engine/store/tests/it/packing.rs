@@ -29,7 +29,8 @@ pub(crate) async fn apply(store: &dyn Store, id: &str, count: u32, changed: u32,
     };
     let plan = Plan { steps: (0..count).map(step).collect(), ..(*given::plan(Vec::new())).clone() };
     let body = serde_json::json!({ "of": id, "large": id.repeat(2_000) });
-    let history = vec![HistoryEntry { key: HistoryKey::new("test", "", ""), body, repeats: true }];
+    let history =
+        vec![HistoryEntry { repeats: true, ..HistoryEntry::new(HistoryKey::new("test", "", ""), body) }];
     let guard =
         given::begun(store, Begin { plan: Arc::new(plan), history, ..given::begin(id, &["s"]) }).await;
     let at = Timestamp(given::NOON.0 + i64::from(changed));

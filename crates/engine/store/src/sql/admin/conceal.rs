@@ -1,12 +1,13 @@
-//! The part of a migration that rewrites the records of the past, so that they keep no copy of a secret.
+//! The part of a migration that rewrites the records of the past, so that they keep no copy of a secret, and no
+//! setting of a target in the clear.
 //!
-//! Only a recovery checks the hash of an operation's plan. So the plan and the journal of an unfinished operation stay as
-//! they are, and so do saved plans.
+//! Only a recovery checks the hash of an operation's plan. So the plan and the journal of an unfinished operation keep
+//! their contents, and so do saved plans.
 
 use super::AdminError;
 use super::layout::{Record, Table, param, places, tables_of};
 use super::migrate::unless_damaged;
-use crate::sql::blobs::{Sharing, is_packed};
+use crate::sql::blobs::{OF_TARGET, Sharing, is_packed};
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{Param, SqlTables, encode, params};
 use crate::{Concealment, PastRecord, StoredFacts};
@@ -22,6 +23,9 @@ const TABLES: [(&str, PastRecord); 6] = [
     ("operations", PastRecord::Report),
     ("object_effects", PastRecord::Outcome),
 ];
+
+/// The history entries with variables and with earlier values. Nothing in an old one says whether it is about a target.
+const PRIVATE_HISTORY: [&str; 2] = ["about/", "property/"];
 
 pub(super) fn read_facts(tables: &mut SqlTables<'_>) -> StoreResult<StoredFacts> {
     let mut facts = StoredFacts::default();
@@ -50,10 +54,10 @@ pub(super) fn conceal_past(
     for (name, kind) in TABLES {
         let Some(table) = layout.iter().find(|table| table.name == name) else { continue };
         table.scan(tables, |tables, record| {
-            if matches!(kind, PastRecord::Plan | PastRecord::Journal) && unfinished.contains(&record[0]) {
-                return Ok(());
-            }
-            Ok(unless_damaged(rewrite(tables, table, record, |body| concealment.conceal_record(kind, body)))?)
+            let may_run =
+                matches!(kind, PastRecord::Plan | PastRecord::Journal) && unfinished.contains(&record[0]);
+            let conceal = |body: &mut Json| !may_run && concealment.conceal_record(kind, body);
+            Ok(unless_damaged(rewrite(tables, table, record, conceal))?)
         })?;
     }
     let unused = match tables.unused_blobs() {
@@ -67,7 +71,7 @@ pub(super) fn conceal_past(
     Ok(())
 }
 
-/// Stores a record again if `change` says that it has changed its JSON.
+/// Stores a record again if `change` says that it has changed its JSON, or if it has something to encrypt.
 fn rewrite(
     tables: &mut SqlTables<'_>,
     table: &Table,
@@ -80,11 +84,18 @@ fn rewrite(
     let name = &table.name;
     let id = record[0].as_str().unwrap_or_default();
     let mut body: Json = tables.unpack(name, id, stored)?;
-    if !change(&mut body) {
+    let is_private = name == "history" && PRIVATE_HISTORY.iter().any(|kind| id.starts_with(kind));
+    let has_target =
+        matches!(name.as_str(), "plans" | "journal" | "history") && body.to_string().contains(OF_TARGET);
+    if !change(&mut body) && !is_private && !has_target {
         return Ok(());
     }
-    let text = if is_packed(stored) {
+    let text = if is_private {
+        tables.pack(name, id, &body, Sharing::Private)?
+    } else if is_packed(stored) {
         tables.pack(name, id, &body, Sharing::Whole(id))?
+    } else if has_target {
+        tables.pack(name, id, &body, Sharing::Values)?
     } else {
         encode(name, id, &body)?
     };

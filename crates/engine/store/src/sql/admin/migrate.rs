@@ -2,11 +2,14 @@
 
 use super::conceal::{conceal_past, read_facts};
 use super::{AdminError, Ledger, with_inheritance};
+use crate::sql::encryption::PRIVATE_OBJECTS;
 use crate::sql::schema::{BATCH, Stage, migrate_tables};
-use crate::sql::{SqlTables, params};
-use crate::{Concealment, Conversion, StoreError};
+use crate::sql::{Cipher, SqlTables, params};
+use crate::{Concealment, Conversion, StoreError, StoredObject};
 use formwork_core_model::{InstanceKey, Row};
-use formwork_store_core::backend::{ObjectTables as _, RowPlacement, RowTables as _, StoreResult};
+use formwork_store_core::backend::{
+    ObjectTables as _, OperationTables as _, RowPlacement, RowTables as _, StoreResult,
+};
 
 impl Ledger {
     /// Migrates the tables and converts the records in one transaction, and then erases the remains of the old records.
@@ -26,7 +29,9 @@ impl Ledger {
             };
             migrate_tables(tables.tx, dialect)?;
             if Stage::read(tables.tx)? == Stage::Records {
+                tables.cipher = Cipher(Some(key.clone()));
                 convert_objects(tables, &key, conversion)?;
+                encrypt_objects_and_saved_plans(tables)?;
                 let mut concealment = conversion.concealment(&key, read_facts(tables)?);
                 convert_rows(tables, &mut *concealment)?;
                 conceal_past(tables, &mut *concealment)?;
@@ -56,13 +61,32 @@ fn convert_objects(
     conversion: &dyn Conversion,
 ) -> StoreResult<()> {
     for type_name in conversion.object_types() {
-        let sql = "SELECT id FROM objects WHERE type = $1";
-        for id in tables.all(sql, params![type_name], |found| Ok(found.text(0)?.to_owned()))? {
-            unless_damaged(tables.object(&id).and_then(|found| match found {
-                Some(object) => conversion.convert_object(tables, key, object),
-                None => Ok(()),
-            }))?;
-        }
+        for_objects(tables, type_name, |tables, object| conversion.convert_object(tables, key, object))?;
+    }
+    Ok(())
+}
+
+fn encrypt_objects_and_saved_plans(tables: &mut SqlTables<'_>) -> StoreResult<()> {
+    for (type_name, _) in PRIVATE_OBJECTS {
+        for_objects(tables, type_name, |tables, object| tables.update_object(&object))?;
+    }
+    for hash in tables.all("SELECT hash FROM saved_plans", &[], |found| Ok(found.text(0)?.to_owned()))? {
+        let Ok(hash) = hash.parse() else { continue };
+        let found = tables.saved_plan(&hash);
+        unless_damaged(found.and_then(|found| found.map_or(Ok(()), |saved| tables.save_plan(&saved))))?;
+    }
+    Ok(())
+}
+
+fn for_objects(
+    tables: &mut SqlTables<'_>,
+    type_name: &str,
+    each: impl Fn(&mut SqlTables<'_>, StoredObject) -> StoreResult<()>,
+) -> StoreResult<()> {
+    let sql = "SELECT id FROM objects WHERE type = $1";
+    for id in tables.all(sql, params![type_name], |found| Ok(found.text(0)?.to_owned()))? {
+        let found = tables.object(&id);
+        unless_damaged(found.and_then(|found| found.map_or(Ok(()), |object| each(tables, object))))?;
     }
     Ok(())
 }
@@ -80,7 +104,7 @@ fn convert_rows(tables: &mut SqlTables<'_>, concealment: &mut dyn Concealment) -
         for (id, body) in page {
             unless_damaged(body.and_then(|body| {
                 let mut row: Row = tables.unpack("row", &id, &body)?;
-                if concealment.conceal_row(tables, &mut row)? {
+                if concealment.conceal_row(tables, &mut row)? || row.is_target() {
                     tables.update_row(&row, RowPlacement::Kept)?;
                 }
                 Ok(())

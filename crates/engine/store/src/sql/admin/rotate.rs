@@ -4,18 +4,17 @@
 
 use super::layout::{Record, Table, param, places, tables_of};
 use super::{AdminError, Ledger, with_inheritance};
+use crate::sql::blobs::{PACKED, is_packed};
+use crate::sql::encryption::SEALED;
 use crate::sql::schema::{KNOWN_FORMAT, migrate_tables};
 use crate::sql::{Param, SqlTables, encode, params};
 use crate::{InstanceRecord, encode_over};
-use formwork_core_model::{InstanceKey, Json, Sealed};
+use formwork_core_model::{InstanceKey, Sealed};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult};
 use serde_json::json;
 
-/// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
-const NEVER_SEALED: [&str; 7] = ["audit", "blobs", "events", "journal", "operations", "plans", "rows"];
-
-/// How a sealed value begins. Its key's id and a dot follow, and then base64url.
-const SEALED: &str = "v1.";
+/// The tables that hold users' values and no sealed ones.
+const NEVER_SEALED: [&str; 2] = ["audit", "operations"];
 
 impl Ledger {
     /// Makes `new` the ledger's key in place of `old`, in one transaction. Returns the number of values encrypted.
@@ -77,17 +76,12 @@ impl Table {
         if self.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
             return Ok(0);
         }
-        // The other entries of the history hold users' values.
-        if self.name == "history"
-            && !record.first().and_then(Json::as_str).is_some_and(|key| key.starts_with("texts/"))
-        {
-            return Ok(0);
-        }
         let mut total = 0;
         for (at, column) in self.columns.iter().enumerate().filter(|(at, _)| !self.key.contains(at)) {
-            let Some((text, count @ 1..)) = record[at].as_str().map(|text| rewrapped(text, rewrap)) else {
-                continue;
-            };
+            let Some(stored) = record[at].as_str() else { continue };
+            let (start, data) = stored.split_at(self.sealed_length(record, stored));
+            let (text, count @ 1..) = rewrapped(start, rewrap) else { continue };
+            let text = text + data;
             let key = self.key_list();
             let wanted = places(2, self.key.len());
             let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", self.name, column.name);
@@ -96,6 +90,17 @@ impl Table {
             total += count;
         }
         Ok(total)
+    }
+
+    /// The length of the part of a record's text that may have sealed values. The rest has users' values, and text in it
+    /// that looks sealed must stay.
+    fn sealed_length(&self, record: &Record, text: &str) -> usize {
+        match self.name.as_str() {
+            "history" if record[0].as_str().is_some_and(|key| key.starts_with("texts/")) => text.len(),
+            "blobs" if !text.starts_with(SEALED) => 0,
+            name if PACKED.contains(&name) => text.find('\n').filter(|_| is_packed(text)).unwrap_or(0),
+            _ => text.len(),
+        }
     }
 }
 
