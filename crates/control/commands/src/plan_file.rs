@@ -46,8 +46,9 @@ const MARK: &str = "formwork_plan";
 const SLOTS: &str = "sealed_secrets";
 /// The member with the encrypted [`Saved`] inputs.
 const REST: &str = "sealed_rest";
-/// The members of a target's step that stay readable.
-const READABLE_OF_TARGETS: [&str; 5] = ["id", "stack", "label", "type_name", "action"];
+/// The members of a target's step that stay readable. They make a whole step, since a client decodes the plan too.
+const READABLE_OF_TARGETS: [&str; 8] =
+    ["id", "row", "stack", "label", "type_name", "action", "target", "cause"];
 
 /// A request to apply a plan file.
 #[derive(Clone, Debug)]

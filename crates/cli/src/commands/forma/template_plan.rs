@@ -5,13 +5,15 @@ use super::selection::FORCED;
 use crate::error::CommandError;
 use formwork_api::{Client, Detail, stored_plans};
 use formwork_client::error::FileError;
-use formwork_core_model::{ErrorCode, sha256_hex};
+use formwork_core_model::{ErrorCode, TARGET_TYPE, sha256_hex};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::path::Path;
 
 /// The member that distinguishes a template's plan file from a forma's. Its value is the checksum.
 const MARK: &str = "formwork_template_plan";
+/// The members of a target's change that have its settings.
+const WITH_SETTINGS: [&str; 2] = ["diff", "properties"];
 
 /// A template's saved plan. The server stores the plan with its secrets; the file holds only its hash and the part that
 /// is displayed.
@@ -30,9 +32,12 @@ pub(super) struct SavedPlan {
 }
 
 impl SavedPlan {
-    /// Serialises the plan for its file.
+    /// Serialises the plan for its file, without the settings of targets.
     pub(super) fn to_text(&self) -> String {
-        let content = json!(self);
+        let mut content = json!(self);
+        for change in target_changes(&mut content["answer"]).filter_map(Value::as_object_mut) {
+            change.retain(|name, _| !WITH_SETTINGS.contains(&name.as_str()));
+        }
         format!("{:#}\n", json!({ MARK: checksum(&content), "content": content }))
     }
 
@@ -60,9 +65,19 @@ impl SavedPlan {
         Err(CommandError::from(FileError::invalid(path, problem.to_owned())))
     }
 
-    /// The answer that was saved, with the warnings and the checks of rules that the server has found since.
+    /// The answer that was saved, with the settings of its targets, and the warnings and the checks of rules that the server
+    /// has found since.
     pub(super) fn answer_after(&self, checked: &Value) -> Value {
         let mut answer = self.answer.clone();
+        for change in target_changes(&mut answer).filter(|change| change.get("diff").is_none()) {
+            let mut stored = checked["targets"].as_array().into_iter().flatten();
+            let Some(stored) = stored.find(|stored| stored["logical_id"] == change["logical_id"]) else {
+                continue;
+            };
+            for name in WITH_SETTINGS.into_iter().filter(|name| stored.get(name).is_some()) {
+                change[name] = stored[name].clone();
+            }
+        }
         let mut found = json!({ "warnings": checked["warnings"] });
         locate_details(&mut found, "warnings", &self.file);
         for warning in items(&mut found, "warnings").map(Value::take) {
@@ -86,6 +101,10 @@ impl SavedPlan {
     pub(super) fn path(&self) -> String {
         format!("/plans/{}", Client::segment(self.answer["plan"]["plan_hash"].as_str().unwrap_or_default()))
     }
+}
+
+fn target_changes(answer: &mut Value) -> impl Iterator<Item = &mut Value> {
+    items(&mut answer["plan"], "changes").filter(|change| change["resource_type"] == TARGET_TYPE)
 }
 
 fn is_about_approval(warning: &Value) -> bool {

@@ -1,6 +1,6 @@
 //! Plans in files: the very plan that was shown, by whoever may, once, and only where it was made.
 
-use crate::common::{Home, text};
+use crate::common::{Home, canary, text};
 use crate::formae::{apply, bucket, forma, names, project};
 use crate::plugins::deployed::effects;
 use formwork_plugin_fake_cloud::FakeCloud;
@@ -224,4 +224,27 @@ fn a_plan_takes_nothing_beside_it() {
         let refused = home.run(&["apply", "--plan", "the.plan", "--yes", flag, value]).exits(2);
         assert!(refused.stderr.contains("a saved plan takes"), "{}", refused.stderr);
     }
+}
+
+#[test]
+fn the_plan_of_a_template_shows_the_settings_of_a_target_that_its_file_lacks() {
+    const MOTTOS: [&str; 2] = ["FiRsTmOtToCaNaRy4bFl", "SeCoNdMoTtOcAnArY5cG"];
+    let home = Home::new();
+    let declare = |motto: &str| {
+        let properties = json!({ "namespace": "GATEWAY", "config": { "motto": { "param": "Motto" } } });
+        let template = json!({
+            "parameters": { "Motto": { "type": "string", "default": motto } },
+            "resources": { "Gateway": { "type": "target", "properties": properties } },
+        });
+        home.write("shop.json", template.to_string());
+    };
+    declare(MOTTOS[0]);
+    home.run(&["apply", "shop.json", "--stack", "shop", "--yes"]).ok();
+    declare(MOTTOS[1]);
+    home.run(&["plan", "shop.json", "--stack", "shop", "--plan-out", "the.plan"]).ok();
+    assert_eq!(canary::found(&MOTTOS, file(&home).as_bytes()), [""; 0]);
+
+    let applied = carry_out(&home).ok();
+    assert_eq!(canary::found(&MOTTOS, applied.shown().as_bytes()), MOTTOS);
+    assert_eq!(canary::in_files(&MOTTOS, &home.data()), [""; 0]);
 }

@@ -9,8 +9,10 @@ use super::{Formations, ObservePolicy};
 use crate::records::formations::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
+use crate::start::PlannedForma;
 use formwork_access::authorise::{self, Permit};
 use formwork_core_model::reserved::{OBSERVED_SLOT, PLAN_SLOT};
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
     Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, digest_of, read_stored,
@@ -18,6 +20,7 @@ use formwork_core_model::{
 use formwork_deploy::assess::saved_plan::{Saved, SavedInputs};
 use formwork_deploy::assess::{AssessRequest, SavedFindings};
 use formwork_deploy::authorise::Purpose;
+use formwork_deploy::describe::changes::{StoredSettings, past_changes};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::unread::RefreshReport;
 use formwork_deploy::shared::history::Notes;
@@ -41,6 +44,8 @@ pub struct SavedPlanView {
     pub hash: PlanHash,
     /// The plan.
     pub plan: Arc<Plan>,
+    /// The plan with only the changes of its targets, whose properties a plan file leaves out.
+    pub targets: PlannedForma,
     /// The formation that it is for; `None` for a new one.
     pub formation: Option<StackId>,
     /// When it was made.
@@ -200,7 +205,10 @@ impl Formations {
             let mut warnings = of_state.warnings;
             warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
             warnings.extend(of_rules.warnings);
+            let mut changes = past_changes(&self.services, &saved.plan, &StoredSettings::default());
+            changes.retain(|change| is_target(&change.resource_type));
             Ok(SavedPlanView {
+                targets: PlannedForma::past(Arc::clone(&saved.plan), hash, changes),
                 refusals: of_state.refusals.into_iter().chain(of_rules.refusals).collect(),
                 warnings,
                 hash,

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::Migration;
-use formwork_core_model::{InstanceKey, Json, Path, Row, Stored, mask, target_stack, with_value};
+use formwork_core_model::{InstanceKey, Json, Path, Plan, Row, Stored, mask, target_stack, with_value};
 use formwork_engine::{ScopeRecord, SystemClock};
 use formwork_plugin::Scope;
 use formwork_store::backend::{Backend as _, RowPlacement, StoreResult, Tables, Write};
@@ -78,6 +78,8 @@ async fn a_plan_file_has_no_setting_in_the_clear_and_still_shows_them() {
     let (_, text) = formae.seal_plan(&world.admin, &world.request(declared())).await.unwrap();
     let text = text.unwrap();
     assert!(!text.contains("consul.example"), "{text}");
+    // A client decodes the readable plan, to check the code of its roots.
+    serde_json::from_value::<Plan>(serde_json::from_str::<Json>(&text).unwrap()["plan"].take()).unwrap();
 
     let shown = formae.show_plan_file(&world.admin, &text).await.unwrap();
     let step = shown.plan.steps.iter().find(|step| step.is_target()).unwrap();

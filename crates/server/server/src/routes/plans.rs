@@ -24,7 +24,8 @@ const OBSERVE: Parameter = Parameter {
 };
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let warnings = serde_json::json!({ "type": "object", "properties": { "warnings": list_of("Detail") } });
+    let found = serde_json::json!({ "warnings": list_of("Detail"), "targets": list_of("PlanChange") });
+    let found = serde_json::json!({ "type": "object", "properties": found });
     vec![
         Endpoint::new(Method::GET, "/plans/{plan_hash}", "getPlan", "Get a saved plan", get(show))
             .tag("formations")
@@ -43,7 +44,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formations")
         .permission("formations:PlanFormation")
         .body(reference("ApplyPlan"))
-        .answers(200, serde_json::json!({ "allOf": [reference("SavedPlan"), warnings] }))
+        .answers(200, serde_json::json!({ "allOf": [reference("SavedPlan"), found] }))
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
         Endpoint::new(
@@ -94,6 +95,7 @@ async fn check(
     let mut answer = crate::plan_views::saved(&saved);
     let warnings: Vec<_> = saved.warnings.iter().map(crate::failure::detail).collect();
     answer["warnings"] = serde_json::json!(warnings);
+    answer["targets"] = crate::plan_views::formation(saved.targets)["changes"].take();
     json(StatusCode::OK, &answer)
 }
 
