@@ -94,7 +94,11 @@ impl Site for Aws {
         match *name {
             Name::Container(_) => (
                 "buckets.Bucket",
-                format!(r#"bucket = "{}"; versioning {{ enabled = true }}"#, self.share.name(*name)),
+                // The marker is a change by hand, which would otherwise be drift.
+                format!(
+                    r#"bucket = "{}"; versioning {{ enabled = true }}; ignoreChanges {{ "corsRule" }}"#,
+                    self.share.name(*name)
+                ),
             ),
             Name::Item { container, .. } => {
                 let container = Name::Container(container);

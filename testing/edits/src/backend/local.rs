@@ -49,15 +49,16 @@ impl Site for Local {
             format!(r#"content = "{value}""#)
         };
         let declared_container = if container_is_declared { name.container() } else { None };
+        // The marker is a change by hand, which would otherwise be drift.
+        let mode =
+            if resource.overrides_default { r#"mode = "0666""# } else { r#"ignoreChanges { "mode" }"# };
         match (name, declared_container) {
-            (Name::Container(_), _) => ("fs.Directory", format!(r#"path = "{name}""#)),
-            (_, Some(container)) => {
-                ("fs.File", format!(r#"path = "{name}"; directory = {container}.res.path; {content}"#))
-            }
-            (_, None) if resource.overrides_default => {
-                ("fs.File", format!(r#"path = "{name}"; {content}; mode = "0666""#))
-            }
-            (_, None) => ("fs.File", format!(r#"path = "{name}"; {content}"#)),
+            (Name::Container(_), _) => ("fs.Directory", format!(r#"path = "{name}"; {mode}"#)),
+            (_, Some(container)) => (
+                "fs.File",
+                format!(r#"path = "{name}"; directory = {container}.res.path; {content}; {mode}"#),
+            ),
+            (_, None) => ("fs.File", format!(r#"path = "{name}"; {content}; {mode}"#)),
         }
     }
 

@@ -321,7 +321,7 @@ impl Trial<'_> {
         let has_claims =
             differences.extract_if(.., |difference| claims.contains(&difference.place)).count() > 0;
         let is_reported = applied.printed("restore: everything is restored") == kept.is_empty()
-            && (!has_claims || !kept.is_empty() || applied.printed("that may hold data are kept"));
+            && (!has_claims || !kept.is_empty() || applied.printed("it may have gained data"));
         if applied.exit_code != Some(1) || !is_reported || !differences.is_empty() {
             self.fault(&title, &format!("{}\n{}", lines(&differences), transcript(&applied)));
             return Ok(Verdict::Fault);
