@@ -46,6 +46,13 @@ impl PinnedType {
     /// idempotency tokens or the order of steps.
     pub fn from_rules(rules: &dyn TypeRules) -> Self {
         let mut pinned = Self::new(Arc::clone(rules.schema()), rules.capabilities().clone());
+        // A step that restores a plugin's default has its value, and the hashes of released plans cover none.
+        let has_defaults = pinned.schema.properties.values().any(|property| property.default.is_some());
+        if has_defaults && rules.target_namespace().is_some() {
+            for property in Arc::make_mut(&mut pinned.schema).properties.values_mut() {
+                property.default = None;
+            }
+        }
         if let Some(parent) = rules.parent() {
             let parameters = parent.list_parameters.iter();
             pinned.list_parameters = parameters.map(|parameter| Arc::clone(&parameter.parameter)).collect();

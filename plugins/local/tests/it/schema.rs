@@ -214,8 +214,7 @@ fn what_cannot_change_and_what_is_secret_is_marked() {
     assert!(hint("LOCAL::FS::File", "secretContent").write_only);
     assert!(hint("LOCAL::FS::File", "secretContent").opaque && !hint("LOCAL::FS::File", "content").opaque);
     assert!(
-        !hint("LOCAL::FS::File", "owner").create_only
-            && hint("LOCAL::FS::File", "owner").has_provider_default
+        !hint("LOCAL::FS::File", "mode").create_only && hint("LOCAL::FS::File", "mode").has_provider_default
     );
     assert!(hint("LOCAL::Random::Password", "length").create_only);
     assert!(!hint("LOCAL::TLS::SelfSignedCert", "dnsNames").create_only);
