@@ -93,11 +93,14 @@ pub(crate) fn edits(
             return Some(DriftedProperty { name: address.into(), conflict: false, amendments: Vec::new() });
         }
         let Some(Segment::Key(name)) = path.segments().first() else { return None };
-        let declared = step.after.as_ref().map(|after| change.value_in(after).is_some());
+        let declared = step.after.as_ref().map(|after| change.value_in(after));
         let was_declared = change.value_in(&object.sent).is_some();
-        let is_declared = declared.unwrap_or(was_declared);
+        let is_declared = declared.as_ref().map_or(was_declared, Option::is_some);
         let conflict = is_declared && !was_declared;
-        if conflict && !is_lost_by(step, object, change) {
+        // All secrets look alike.
+        let is_absorbed =
+            change.is != mask() && declared.flatten().is_some_and(|declared| change.is_kept_by(&declared));
+        if is_absorbed || conflict && !is_lost_by(step, object, change) {
             return None;
         }
         let shown = shown_changes(services, object, live, vec![change.clone()]);
