@@ -18,6 +18,8 @@ pub(crate) enum LimitExceeded {
     Depth(usize),
     /// More values than this.
     Nodes(usize),
+    /// More bytes than this in the copies that anchors and aliases make.
+    CopiedBytes(usize),
 }
 
 impl LimitExceeded {
@@ -25,6 +27,9 @@ impl LimitExceeded {
         match self {
             Self::Depth(most) => format!("The template is nested deeper than {most} levels"),
             Self::Nodes(most) => format!("The template has more than {most} values"),
+            Self::CopiedBytes(most) => {
+                format!("The template's anchors and aliases repeat more than {most} bytes")
+            }
         }
     }
 }

@@ -5,7 +5,7 @@ use formwork_core_model::INPUT_DEPTH;
 /// The limits of one template. A larger one is rejected with `input-too-large`, before it uses the memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The most bytes of text.
+    /// The most bytes of text. The copies that YAML anchors and aliases make may have as many.
     pub max_bytes: usize,
     /// The deepest nesting of arrays and objects.
     pub max_depth: usize,

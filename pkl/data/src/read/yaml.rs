@@ -13,6 +13,10 @@ mod resolve;
 
 pub use crate::render::yaml::Mode;
 
+/// The most bytes that the anchors and aliases of all documents may copy. Trees share their strings, but each conversion or
+/// rendering of one copies them.
+const MAX_COPIED_BYTES: usize = 64 << 20;
+
 /// How YAML is read.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -110,7 +114,8 @@ pub fn parse_with_aliases(text: &str, options: &Options) -> Result<(Vec<Tree>, A
         text,
         events: Parser::new_from_str(text),
         options,
-        values: 0,
+        size: Size::default(),
+        copied_bytes: 0,
         anchors: HashMap::new(),
         collection_aliases: 0,
         nodes: 0,
@@ -148,15 +153,24 @@ struct Composer<'t> {
     text: &'t str,
     events: Parser<'t, StrInput<'t>>,
     options: &'t Options,
-    values: usize,
-    /// Values by anchor, with how many values each holds.
-    anchors: HashMap<usize, (Tree, usize)>,
+    /// The size of all that was read, with its aliases expanded.
+    size: Size,
+    copied_bytes: usize,
+    /// Values by anchor.
+    anchors: HashMap<usize, (Tree, Size)>,
     collection_aliases: usize,
     /// How many nodes have begun.
     nodes: usize,
     /// The numbers of collections, by anchor.
     anchored: HashMap<usize, usize>,
     aliases: Aliases,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Size {
+    values: usize,
+    /// The bytes of the scalars.
+    bytes: usize,
 }
 
 type Item<'t> = (Event<'t>, Span);
@@ -172,9 +186,18 @@ impl<'t> Composer<'t> {
 
     /// Adds to the number of values read, and fails beyond `max_values`.
     fn count(&mut self, values: usize) -> Result<()> {
-        self.values = self.values.saturating_add(values);
-        if self.values > self.options.max_values {
+        self.size.values = self.size.values.saturating_add(values);
+        if self.size.values > self.options.max_values {
             return Err(limit(format!("The document has more than {} values.", self.options.max_values)));
+        }
+        Ok(())
+    }
+
+    /// Counts a copy, and fails beyond [`MAX_COPIED_BYTES`].
+    fn count_copy(&mut self, size: Size) -> Result<()> {
+        self.copied_bytes += size.bytes + size.values * size_of::<Tree>();
+        if self.copied_bytes > MAX_COPIED_BYTES {
+            return Err(limit(format!("The anchors and aliases repeat more than {MAX_COPIED_BYTES} bytes.")));
         }
         Ok(())
     }
@@ -193,7 +216,7 @@ impl<'t> Composer<'t> {
             self.number(&event, &open);
             let done = match event {
                 Event::SequenceEnd | Event::MappingEnd => match open.pop() {
-                    Some(collection) => self.close_collection(collection),
+                    Some(collection) => self.close_collection(collection)?,
                     None => Tree::Null,
                 },
                 event => match self.start_node(event, span, open.len())? {
@@ -250,7 +273,7 @@ impl<'t> Composer<'t> {
         if depth > MAX_DEPTH {
             return Err(error("nested too deeply", Some(span.start)));
         }
-        let before = self.values;
+        let before = self.size;
         self.count(1)?;
         Ok(match event {
             Event::Alias(id) => NodeStart::Value(self.alias(id, span)?),
@@ -260,7 +283,8 @@ impl<'t> Composer<'t> {
                     _ => &*text,
                 };
                 let value = scalar(text, style, tag.as_deref(), self.options.mode, span)?;
-                self.keep(anchor, &value, before);
+                self.size.bytes += text.len();
+                self.keep(anchor, &value, before)?;
                 NodeStart::Value(value)
             }
             Event::SequenceStart(anchor, tag) => {
@@ -283,27 +307,33 @@ impl<'t> Composer<'t> {
     }
 
     /// Turns a finished collection into a tree, and records it under its anchor.
-    fn close_collection(&mut self, collection: Open) -> Tree {
+    fn close_collection(&mut self, collection: Open) -> Result<Tree> {
         let value = match collection.contents {
             Contents::Sequence(elements) => Tree::Listing(elements),
             Contents::Mapping(mapping) => mapping.into_tree(self.options.use_mapping),
         };
-        self.keep(collection.anchor, &value, collection.before);
-        value
+        self.keep(collection.anchor, &value, collection.before)?;
+        Ok(value)
     }
 
-    /// Records a value and its size under its anchor; 0 means none. `before` is the count of values at its start.
-    fn keep(&mut self, anchor: usize, value: &Tree, before: usize) {
+    /// Records a value and its size under its anchor; 0 means none. `before` is the size of all before it.
+    fn keep(&mut self, anchor: usize, value: &Tree, before: Size) -> Result<()> {
         if anchor > 0 {
-            self.anchors.insert(anchor, (value.clone(), self.values - before));
+            let size =
+                Size { values: self.size.values - before.values, bytes: self.size.bytes - before.bytes };
+            self.count_copy(size)?;
+            self.anchors.insert(anchor, (value.clone(), size));
         }
+        Ok(())
     }
 
-    /// Copies an anchored value. A copied collection counts towards both limits, which stops exponential expansion.
+    /// Copies an anchored value. A copied collection counts towards all limits, which stops exponential expansion.
     fn alias(&mut self, id: usize, span: Span) -> Result<Tree> {
-        let Some((value, values)) = self.anchors.get(&id).cloned() else {
+        let Some((value, size)) = self.anchors.get(&id).cloned() else {
             return Err(error("found a reference to a collection inside of itself", Some(span.start)));
         };
+        self.count_copy(size)?;
+        self.size.bytes += size.bytes;
         if !matches!(value, Tree::Listing(_) | Tree::Dynamic(_) | Tree::Mapping(_)) {
             return Ok(value);
         }
@@ -314,7 +344,7 @@ impl<'t> Composer<'t> {
                 "The number of aliases for collection nodes exceeds the allowed maximum of {allowed}."
             )));
         }
-        self.count(values)?;
+        self.count(size.values)?;
         Ok(value)
     }
 }
@@ -333,8 +363,8 @@ enum NodeStart {
 /// A collection whose end hasn't come yet.
 struct Open {
     anchor: usize,
-    /// How many values there were before it.
-    before: usize,
+    /// The size of all before it.
+    before: Size,
     contents: Contents,
 }
 
@@ -553,6 +583,19 @@ mod tests {
         assert!(parse(&text, &options).expect_err("too many values").is_limit);
         assert!(parse(&"[".repeat(100_000), &Options::default()).is_err());
         assert!(parse(&"- ".repeat(100_000), &Options::default()).is_err());
+    }
+
+    #[test]
+    fn the_bytes_that_aliases_repeat_are_counted() {
+        let long = "x".repeat(1 << 16);
+        let aliases = |name, count| vec![name; count].join(", ");
+        let flat = |count| format!("a: &a {long}\nb: [{}]", aliases("*a", count));
+        assert!(parse(&flat(1000), &Options::default()).is_ok());
+        let nested = format!("a: &a {long}\nb: &b [{}]\nc: [{}]", aliases("*a", 40), aliases("*b", 40));
+        for text in [flat(1100), nested] {
+            let error = parse(&text, &Options::default()).expect_err("too many bytes");
+            assert_eq!(error.description, "The anchors and aliases repeat more than 67108864 bytes.");
+        }
     }
 
     proptest::proptest! {

@@ -53,6 +53,8 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
         return Ok(manifests);
     }
     let pasted = || formwork_rules::pasted_text_hint(text).map(|hint| format!("; {hint}"));
+    // Without aliases, no byte of text weighs more than this. The documents share the limit for aliases.
+    let mut room = yaml::MAX_COPIED_BYTES + 16 * text.len();
     for (lines_before, document) in documents(text) {
         // A document's place is its first line that is not blank, a comment, a marker or a directive.
         let is_content = |line: &str| !line.trim().is_empty() && !line.trim().starts_with(['#', '-', '%']);
@@ -64,6 +66,9 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
             place(line).problem(format!("invalid {format}: {reason}{hint}"))
         })?;
         for value in values {
+            room = (room.checked_sub(yaml::weight(&value, 0))).ok_or_else(|| {
+                start.problem("invalid YAML: the aliases make the file too large".to_owned())
+            })?;
             // With a no-break space after each colon, the whole document is one valid string.
             if let Some(hint) = value.is_string().then(pasted).flatten() {
                 return Err(not_an_object(&start, &hint));
@@ -189,6 +194,20 @@ mod tests {
             "{\n\t\"apiVersion\": \"v1\", \"kind\": \"Pod\"}\n{\"apiVersion\": \"v1\", \"kind\": \"Secret\"}";
         assert_eq!(summary(stream), ["f:1 v1 Pod", "f:1 v1 Secret"]);
         assert_eq!(summary("%YAML 1.1\n---\napiVersion: a/v1\nkind: AllowList\n"), ["f:3 a/v1 AllowList"]);
+    }
+
+    #[test]
+    fn the_aliases_of_all_documents_share_one_limit() {
+        let document = |aliases| {
+            let long = "x".repeat(1 << 14);
+            format!("---\napiVersion: v1\nkind: Pod\na: &a {long}\nb: [{}]\n", vec!["*a"; aliases].join(", "))
+        };
+        assert_eq!(summary(&document(600)).len(), 1);
+        // The second text is beyond the limit of the first parser, and so is given to the standard one.
+        for text in [document(600).repeat(2), document(1200)] {
+            let problem = read("f", &text).expect_err("it is too large");
+            assert!(problem.message.contains("the aliases make the file too large"), "{}", problem.message);
+        }
     }
 
     #[test]

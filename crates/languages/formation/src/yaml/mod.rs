@@ -29,6 +29,7 @@ pub(crate) fn read(text: &str, limits: &Limits, report: &mut Report<'_>) -> Opti
         anchors: HashMap::new(),
         open: Vec::new(),
         anchored_nodes: 0,
+        copied_bytes: 0,
         limits: *limits,
         document: None,
         document_start: Span::default(),
@@ -58,6 +59,8 @@ struct Reader<'t, 'r, 's> {
     open: Vec<Open>,
     /// Values copied so that an alias can repeat them: bounded like the values themselves.
     anchored_nodes: usize,
+    /// The bytes of the keys and strings that anchors and aliases have copied.
+    copied_bytes: usize,
     limits: Limits,
     document: Option<Built>,
     document_start: Span,
@@ -215,8 +218,10 @@ impl Reader<'_, '_, '_> {
         };
         let nodes = target.nodes;
         let height = target.height;
+        let bytes = text_bytes(&target.value);
         let room = self.builder.count(nodes).and_then(|()| self.builder.check_height(height));
         self.check_limit(room, span)?;
+        self.count_copy(bytes, span)?;
         let Some(target) = self.anchors.get(&anchor) else { return Err(Stop) };
         if self.builder.expects_key() {
             let Json::String(text) = &target.value else {
@@ -263,7 +268,17 @@ impl Reader<'_, '_, '_> {
         if self.anchored_nodes > self.limits.max_nodes {
             return self.check_limit(Err(LimitExceeded::Nodes(self.limits.max_nodes)), span);
         }
+        self.count_copy(text_bytes(&built.value), span)?;
         self.anchors.insert(anchor, built.clone());
+        Ok(())
+    }
+
+    /// Counts the bytes of a copy against the limit, before it is made.
+    fn count_copy(&mut self, bytes: usize, span: Span) -> Result<(), Stop> {
+        self.copied_bytes += bytes;
+        if self.copied_bytes > self.limits.max_bytes {
+            return self.check_limit(Err(LimitExceeded::CopiedBytes(self.limits.max_bytes)), span);
+        }
         Ok(())
     }
 
@@ -307,6 +322,16 @@ impl Reader<'_, '_, '_> {
         let hint = self.positions.before(span).and_then(pasted_text_hint);
         self.report.push(span, Diagnostic { hint, ..Diagnostic::error(code, Path::root(), message) });
         Stop
+    }
+}
+
+/// The bytes of the keys and strings in a value.
+fn text_bytes(value: &Json) -> usize {
+    match value {
+        Json::String(text) => text.len(),
+        Json::Array(items) => items.iter().map(text_bytes).sum(),
+        Json::Object(members) => members.iter().map(|(key, member)| key.len() + text_bytes(member)).sum(),
+        _ => 0,
     }
 }
 

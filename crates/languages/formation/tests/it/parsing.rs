@@ -227,6 +227,19 @@ fn values_are_counted_after_aliases_are_expanded() {
 }
 
 #[test]
+fn the_bytes_that_aliases_repeat_are_counted() {
+    let limits = Limits { max_bytes: 1000, ..Limits::default() };
+    let long = "x".repeat(100);
+    for anchored in [long.clone(), format!("[{long}]"), format!("{{{long}: 1}}")] {
+        let text = |aliases| format!("a: &a {anchored}\nb: [{}]\n", vec!["*a"; aliases].join(", "));
+        assert!(parse("t", text(9).as_bytes(), &limits).is_ok());
+        let error = only_error(text(10).as_bytes(), &limits);
+        assert_eq!(error.code, ErrorCode::InputTooLarge);
+        assert_eq!(error.message, "The template's anchors and aliases repeat more than 1000 bytes");
+    }
+}
+
+#[test]
 fn resources_are_counted() {
     let limits = Limits { max_resources: 1, ..Limits::default() };
     let error = only_error(b"resources:\n  A: 1\n  B: 2\n", &limits);

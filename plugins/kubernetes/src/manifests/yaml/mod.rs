@@ -21,7 +21,7 @@ use std::collections::HashMap;
 /// The limit of nesting. The deepest published CRDs have about 40 levels.
 const MAX_DEPTH: usize = 100;
 /// The limit of the bytes that the anchors and the aliases of a document copy.
-const MAX_COPIED_BYTES: usize = 16 << 20;
+pub(super) const MAX_COPIED_BYTES: usize = 16 << 20;
 
 const MISPLACED_COLON: &str = "a `:` is not allowed here: check the indentation, or put the value in quotes";
 const UNKNOWN_TAG: &str = "a value has an unknown tag: put a value that begins with `!` in quotes";
@@ -460,7 +460,7 @@ impl<'t> Parser<'t> {
 }
 
 /// The cost of copying a value to a depth. It is too high if the copy would be nested too deep.
-fn weight(value: &Json, depth: usize) -> usize {
+pub(super) fn weight(value: &Json, depth: usize) -> usize {
     const PER_VALUE: usize = 8;
     match value {
         _ if depth > MAX_DEPTH => usize::MAX,
