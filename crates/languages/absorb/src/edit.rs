@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -26,7 +27,7 @@ pub enum Edit {
 }
 
 /// The members or elements of a collection as they are written.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
     /// The file's number.
     pub file: u16,
@@ -36,6 +37,13 @@ pub struct List {
     pub items: Vec<Range<usize>>,
     /// The separator between them.
     pub separator: Separator,
+}
+
+/// Leaves out the items, since each of them may have an edit that shares the list.
+impl Hash for List {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.file, self.open).hash(state);
+    }
 }
 
 /// The separator between the items of a list.

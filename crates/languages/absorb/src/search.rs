@@ -4,11 +4,14 @@
 use crate::edit::edited;
 use crate::{Change, Drifted, Edit, Obstacle};
 use formwork_core_model::{SourceFile, SourceRange};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// How often edited source is evaluated at most.
 const MAX_TRIALS: usize = 256;
+
+/// The most candidates for the same bytes that are verified, to name the other user of that code.
+const MAX_RIVALS: usize = 8;
 
 /// Source in some language.
 pub trait Source {
@@ -104,7 +107,8 @@ pub fn absorb_changes<'d>(
 ) -> Absorbed<'d> {
     let (candidates, obstacles) = candidates(source, changes);
     let mut search = Search { source, guard, changes, accepted: Vec::new(), obstacles, trials: 0 };
-    search.run(candidates.iter().collect());
+    let open = search.uncontested(&candidates);
+    search.run(open);
     let overrides = search.overrides(&candidates);
     search.try_overrides(&overrides);
     let outcome = |(index, &change): (usize, &Change<'d>)| {
@@ -154,9 +158,14 @@ fn candidates(source: &impl Source, changes: &[Change<'_>]) -> (Vec<Candidate>, 
             Err(obstacle) => _ = obstacles.insert(index, obstacle),
         }
     }
+    (in_order(alike), obstacles)
+}
+
+/// The candidates with these edits and changes, in the order of their first changes.
+fn in_order(alike: HashMap<Vec<Edit>, Vec<usize>>) -> Vec<Candidate> {
     let mut all: Vec<_> = alike.into_iter().map(|(edits, changes)| Candidate { edits, changes }).collect();
     all.sort_by_key(|candidate| candidate.changes[0]);
-    (all, obstacles)
+    all
 }
 
 /// Groups the candidates' edits by file number.
@@ -180,6 +189,25 @@ struct Search<'c, S> {
 }
 
 impl<'c, S: Source> Search<'c, S> {
+    /// Refuses the candidates that replace the same bytes as many others, as in a loop, and returns the rest. Each would fail
+    /// an evaluation of its own.
+    fn uncontested(&mut self, all: &'c [Candidate]) -> Vec<&'c Candidate> {
+        let mut rivals: HashMap<_, Vec<usize>> = HashMap::new();
+        for (position, candidate) in all.iter().enumerate() {
+            for edit in &candidate.edits {
+                if let Edit::Replace { file, range, .. } = edit {
+                    rivals.entry((file, range)).or_default().push(position);
+                }
+            }
+        }
+        let mut open: BTreeMap<usize, &Candidate> = all.iter().enumerate().collect();
+        for position in rivals.into_values().filter(|rivals| rivals.len() > MAX_RIVALS).flatten() {
+            open.remove(&position);
+            self.obstacles.extend(all[position].changes.iter().map(|index| (*index, Obstacle::Contested)));
+        }
+        open.into_values().collect()
+    }
+
     /// Accepts as many of the `open` candidates as possible, and records an obstacle for each of the others.
     fn run(&mut self, mut open: Vec<&'c Candidate>) {
         loop {
@@ -197,7 +225,8 @@ impl<'c, S: Source> Search<'c, S> {
 
     /// The second choices for the changes whose values are shared or computed, unless they were `tried` already.
     fn overrides(&self, tried: &[Candidate]) -> Vec<Candidate> {
-        let mut found: Vec<Candidate> = Vec::new();
+        let tried: HashSet<&Vec<Edit>> = tried.iter().map(|candidate| &candidate.edits).collect();
+        let mut alike: HashMap<Vec<Edit>, Vec<usize>> = HashMap::new();
         for (&index, obstacle) in &self.obstacles {
             if matches!(
                 obstacle,
@@ -210,21 +239,19 @@ impl<'c, S: Source> Search<'c, S> {
                     | Obstacle::Generated
                     | Obstacle::Contested
             ) && let Ok(edits) = self.source.overriding_edits(self.changes[index])
-                && tried.iter().all(|candidate| candidate.edits != edits)
+                && !tried.contains(&edits)
             {
-                match found.iter_mut().find(|candidate| candidate.edits == edits) {
-                    Some(alike) => alike.changes.push(index),
-                    None => found.push(Candidate { edits, changes: vec![index] }),
-                }
+                alike.entry(edits).or_default().push(index);
             }
         }
-        found
+        in_order(alike)
     }
 
     /// Accepts the second choices that pass. The others keep their first obstacle, unless only the guard objects.
     fn try_overrides(&mut self, overrides: &'c [Candidate]) {
         let first = self.obstacles.clone();
-        self.bisect(&overrides.iter().collect::<Vec<_>>());
+        let open = self.uncontested(overrides);
+        self.bisect(&open);
         for (index, obstacle) in &mut self.obstacles {
             if !matches!(obstacle, Obstacle::OtherStacks(_)) {
                 obstacle.clone_from(&first[index]);

@@ -62,15 +62,23 @@ fn declaration<'a>(fragments: &Fragments<'a>, forma: &Forma, change: Change<'a>)
 
 /// Checks the resources that the changes add, and removes them from the edited forma, so that the rest can be compared.
 pub(super) fn take_added(edited: &mut Forma, changes: &[Change<'_>]) -> Result<(), Obstacle> {
+    let positions = super::verify::Positions::new(edited);
+    let mut taken = Vec::new();
     for change in changes {
         let Some((target, properties)) = change.addition() else { continue };
-        let at = super::verify::index_in(edited, *change).ok_or(Obstacle::Ineffective)?;
-        let added = edited.resources.remove(at);
+        let at = positions.find(change.resource).ok_or(Obstacle::Ineffective)?;
+        let added = &edited.resources[at];
+        taken.push(at);
         let is_equal =
             added.properties.as_plain().is_some_and(|found| difference([properties; 2], found).is_none());
         if !is_equal || added.target.as_str() != target {
             return Err(Obstacle::Ineffective);
         }
+    }
+    taken.sort_unstable();
+    taken.dedup();
+    for at in taken.into_iter().rev() {
+        edited.resources.remove(at);
     }
     Ok(())
 }

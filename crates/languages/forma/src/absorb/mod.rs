@@ -26,7 +26,7 @@ use pkl_core::reader::file_uri;
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use syntax::{BodyMember, Syntax};
-use verify::{IntendedChanges, declared};
+use verify::{IntendedChanges, Positions, declared};
 
 /// A forma, with everything needed to evaluate it again.
 #[derive(Clone, Copy)]
@@ -74,14 +74,10 @@ pub fn absorb_changes<'d>(
     // The edited forma is compared before its secrets are marked, so the original must be too.
     let unmarked = forma.has_secret_variables().then(|| evaluate(evaluator, &request)).transpose()?;
     let first = unmarked.as_ref().map_or(forma, |(forma, _)| forma);
-    let names = forma
-        .resources
-        .iter()
-        .map(|resource| [&*resource.stack, resource.type_name.as_str(), resource.label.as_str()]);
     let modules = Modules {
         editable,
         before: [declared(first), declared(&again)],
-        resources: names.zip(0..).collect(),
+        resources: Positions::new(forma),
         parsed: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
         imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
     };
@@ -111,8 +107,7 @@ struct Modules<'a> {
     editable: Editable<'a>,
     /// The documents from two evaluations of the unedited modules.
     before: [Json; 2],
-    /// The index of each resource by stack, type and label.
-    resources: HashMap<[&'a str; 3], usize>,
+    resources: Positions<'a>,
     parsed: Vec<OnceCell<Syntax>>,
     imported: Vec<OnceCell<Imported>>,
 }
@@ -120,7 +115,7 @@ struct Modules<'a> {
 impl Modules<'_> {
     /// Finds the declaration of a drifted resource, with its index in the forma.
     fn resource(&self, drifted: &Drifted) -> Option<(usize, &Resource)> {
-        let index = *self.resources.get(&[drifted.stack.as_deref()?, &drifted.type_name, &drifted.label])?;
+        let index = self.resources.find(drifted)?;
         Some((index, &self.editable.forma.resources[index]))
     }
 

@@ -7,6 +7,7 @@ use pkl_parser::ast::{
     ObjectMemberKind, Property, PropertyValue,
 };
 use pkl_parser::{Interner, Parsed, Span, Symbol, TokenKind, import_name, parse_module, tokenize};
+use std::cell::{OnceCell, RefCell};
 use std::collections::HashMap;
 use std::ops::Range;
 use std::rc::Rc;
@@ -26,6 +27,12 @@ pub(super) struct Syntax {
     members: HashMap<u32, (usize, usize)>,
     /// The indices of the `local` properties, by name.
     locals: HashMap<Symbol, Vec<usize>>,
+    /// The spans of the `for` loops.
+    loops: Vec<Span>,
+    /// The start of the first element that lists each object, by the start of that object's body.
+    elements: OnceCell<HashMap<u32, u32>>,
+    /// The lists that edits share, by their [`List::open`].
+    lists: RefCell<HashMap<usize, Rc<List>>>,
 }
 
 /// A member of an object's body.
@@ -45,8 +52,12 @@ impl Syntax {
     pub(super) fn parse(file: u16, text: Arc<str>) -> Self {
         let Parsed { ast, root: module, .. } = parse_module(&text, &Interner::new());
         let mut members = HashMap::new();
+        let mut loops = Vec::new();
         for (number, body) in ast.bodies().iter().enumerate() {
             for (index, member) in ast[body.members].iter().enumerate() {
+                if matches!(member.kind, ObjectMemberKind::For { .. }) {
+                    loops.push(member.span);
+                }
                 if let ObjectMemberKind::Property(property) = member.kind {
                     members.insert(ast[property].name.span.start, (number, index));
                 }
@@ -61,7 +72,17 @@ impl Syntax {
                 locals.entry(property.name.symbol).or_default().push(index);
             }
         }
-        Self { file, text, ast, module, members, locals }
+        Self {
+            file,
+            text,
+            ast,
+            module,
+            members,
+            locals,
+            loops,
+            elements: OnceCell::new(),
+            lists: RefCell::default(),
+        }
     }
 
     /// The member whose name or value begins at a byte.
@@ -94,9 +115,21 @@ impl Syntax {
 
     /// The members of a body, as a list that edits can add to and remove from.
     pub(super) fn list(&self, body: &Body) -> Rc<List> {
-        let items = self.ast[body.members].iter().map(|member| bytes(member.span)).collect();
-        let open = body.span.start as usize + 1;
-        Rc::new(List { file: self.file, open, items, separator: Separator::Semicolon })
+        self.shared_list(
+            body.span.start as usize + 1,
+            self.ast[body.members].iter().map(|member| member.span),
+        )
+    }
+
+    /// The list that opens at an offset. `items` are read only the first time.
+    fn shared_list(&self, open: usize, items: impl Iterator<Item = Span>) -> Rc<List> {
+        let list = || List {
+            file: self.file,
+            open,
+            items: items.map(bytes).collect(),
+            separator: Separator::Semicolon,
+        };
+        self.lists.borrow_mut().entry(open).or_insert_with(|| Rc::new(list())).clone()
     }
 
     /// Follows a value that is just the name of a `local` property to that property's value. Other values are
@@ -197,10 +230,7 @@ impl Syntax {
 
     /// The obstacle for code that is not a literal: `Generated` inside a `for` loop, otherwise `Computed`.
     fn computed(&self, span: Span) -> Obstacle {
-        let mut members = self.ast.bodies().iter().flat_map(|body| &self.ast[body.members]);
-        let is_looped = members.any(|member| {
-            matches!(member.kind, ObjectMemberKind::For { .. }) && member.span.contains(span.start)
-        });
+        let is_looped = self.loops.iter().any(|around| around.contains(span.start));
         if is_looped { Obstacle::Generated } else { Obstacle::Computed }
     }
 
@@ -238,11 +268,8 @@ impl Syntax {
     /// Returns the edits that remove the object with this body: its entry in the listing, and the `local`
     /// property that the entry names, if any.
     pub(super) fn removal_edits(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
-        let has_this_body =
-            |value| self.body(self.followed(value)).is_some_and(|other| other.span == body.span);
-        let mut sites = self.ast.bodies().iter().flat_map(|body| self.sites(body));
-        let listed = sites.find(|site| site.is_element() && site.value().is_some_and(has_this_body));
-        let listed = listed.ok_or_else(|| self.computed(body.span))?;
+        let listed = self.elements.get_or_init(|| self.find_elements()).get(&body.span.start);
+        let listed = listed.and_then(|start| self.site(*start)).ok_or_else(|| self.computed(body.span))?;
         if self.computed(listed.member().span) == Obstacle::Generated {
             return Err(Obstacle::Generated);
         }
@@ -255,19 +282,30 @@ impl Syntax {
         Ok(edits)
     }
 
+    fn find_elements(&self) -> HashMap<u32, u32> {
+        let mut elements = HashMap::new();
+        for member in self.ast.bodies().iter().flat_map(|body| &self.ast[body.members]) {
+            if let ObjectMemberKind::Element(expr) = member.kind
+                && let Some(body) = self.body(self.followed(MemberValue::Expr(expr)))
+            {
+                elements.entry(body.span.start).or_insert(self.ast[expr].span.start);
+            }
+        }
+        elements
+    }
+
     /// Removes a property of an object or of the module.
     fn without(&self, property: &Property) -> Option<Edit> {
         if let Some(site) = self.site(property.name.span.start) {
             return Some(site.removal());
         }
         let properties = self.ast[self.module.members].iter().filter_map(|member| match member {
-            ModuleMember::Property(id) => Some(bytes(self.ast[*id].span)),
+            ModuleMember::Property(id) => Some(self.ast[*id].span),
             _ => None,
         });
-        let items: Vec<_> = properties.collect();
-        let index = items.iter().position(|item| *item == bytes(property.span))?;
-        let list = List { file: self.file, open: 0, items, separator: Separator::Semicolon };
-        Some(Edit::Remove(Rc::new(list), index))
+        let list = self.shared_list(0, properties);
+        let index = list.items.binary_search_by_key(&bytes(property.span).start, |item| item.start).ok()?;
+        Some(Edit::Remove(list, index))
     }
 
     /// The members of a body.

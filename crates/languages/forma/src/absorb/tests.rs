@@ -182,6 +182,41 @@ fn shared_code_is_edited_only_if_all_that_share_it_changed_alike() {
 }
 
 #[test]
+fn many_different_changes_of_one_literal_are_refused_without_an_evaluation_each() {
+    let listed = r#"for (it in IntSeq(1, 20)) { new s.Thing { label = "t\(it)"; size = 0 } }"#;
+    let labels: Vec<String> = (1..=20).map(|number| format!("t{number}")).collect();
+    let changes: Vec<_> = labels
+        .iter()
+        .zip(1..)
+        .map(|(label, size)| (label.as_str(), Some(op("replace", "size", size))))
+        .collect();
+    assert_eq!(Project::new().absorbed(listed, &changes), Err(Obstacle::Contested));
+}
+
+#[test]
+fn all_removals_from_a_body_or_a_module_share_one_list() {
+    let locals: Vec<String> =
+        (0..50).map(|at| format!("local t{at} = new Dynamic {{ label = {at} }}\n")).collect();
+    let names: Vec<String> = (0..50).map(|at| format!("t{at}")).collect();
+    let text = format!("{}forma {{ {} }}", locals.concat(), names.join("; "));
+    let syntax = Syntax::parse(0, text.as_str().into());
+    let mut edits = Vec::new();
+    for (at, (start, _)) in text.match_indices("label").enumerate() {
+        let own = syntax.removal_edits(syntax.site(start.try_into().unwrap()).unwrap().body).unwrap();
+        assert!(
+            matches!(own[..], [Edit::Remove(_, entry), Edit::Remove(_, local)] if entry == at && local == at)
+        );
+        edits.extend(own);
+    }
+    let address = |edit: &Edit| match edit {
+        Edit::Remove(list, _) => Some(std::rc::Rc::as_ptr(list)),
+        _ => None,
+    };
+    let lists: std::collections::BTreeSet<_> = edits.iter().filter_map(address).collect();
+    assert_eq!((edits.len(), lists.len()), (100, 2));
+}
+
+#[test]
 fn what_is_gone_is_undeclared_unless_it_is_needed() {
     let project = Project::new();
     let refers =

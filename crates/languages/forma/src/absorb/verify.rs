@@ -1,11 +1,11 @@
 //! Verifies that a forma that was edited to match drift has exactly the intended changes.
 
 use crate::{Forma, Resource};
-use formwork_absorb::{Change, Obstacle, difference};
+use formwork_absorb::{Change, Drifted, Obstacle, difference};
 use formwork_core_model::{
-    Amend, Amendment, Expr, ExprLeaf, Json, Operand, Part, Path, Ref, RefTarget, Segment, amend, same,
+    Amend, Amendment, Expr, ExprLeaf, Json, Label, Operand, Part, Path, Ref, RefTarget, Segment, amend, same,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 /// The forma as JSON, including its secrets, because a secret may be derived from an edited value.
 pub(super) fn declared(forma: &Forma) -> Json {
@@ -24,11 +24,19 @@ pub(super) fn declared(forma: &Forma) -> Json {
     document
 }
 
-/// The index of the resource that a change is about.
-pub(super) fn index_in(forma: &Forma, Change { resource: drifted, .. }: Change<'_>) -> Option<usize> {
-    forma.resources.iter().position(|resource| {
-        drifted.is(&resource.stack, resource.type_name.as_str(), resource.label.as_str())
-    })
+/// The index of each resource of a forma by its stack, type and label.
+pub(super) struct Positions<'f>(HashMap<[&'f str; 3], usize>);
+
+impl<'f> Positions<'f> {
+    pub(super) fn new(forma: &'f Forma) -> Self {
+        let name =
+            |resource: &'f Resource| [&*resource.stack, resource.type_name.as_str(), resource.label.as_str()];
+        Self(forma.resources.iter().map(name).zip(0..).collect())
+    }
+
+    pub(super) fn find(&self, drifted: &Drifted) -> Option<usize> {
+        self.0.get(&[drifted.stack.as_deref()?, &drifted.type_name, &drifted.label]).copied()
+    }
 }
 
 /// Checks that a forma differs from two evaluations of the original in these changes, and in nothing else.
@@ -37,15 +45,16 @@ pub(super) fn index_in(forma: &Forma, Change { resource: drifted, .. }: Change<'
 /// The way in which it differs otherwise.
 pub fn verify_changes(before: &[Forma; 2], edited: &Forma, changes: &[Change<'_>]) -> Result<(), Obstacle> {
     let forma = &before[0];
-    let changes = changes.iter().filter_map(|change| Some((index_in(forma, *change)?, *change))).collect();
+    let positions = Positions::new(forma);
+    let changes =
+        changes.iter().filter_map(|change| Some((positions.find(change.resource)?, *change))).collect();
     IntendedChanges { forma, changes }.ensure_only_intended_changes(&before.each_ref().map(declared), edited)
 }
 
 /// Whether a forma has a property's change, whatever else it changes.
 pub fn makes_change(before: &Forma, edited: &Forma, change: Change<'_>) -> bool {
-    let (Some(old), Some(new), Some(property)) =
-        (index_in(before, change), index_in(edited, change), change.property)
-    else {
+    let index_in = |forma: &Forma| Positions::new(forma).find(change.resource);
+    let (Some(old), Some(new), Some(property)) = (index_in(before), index_in(edited), change.property) else {
         return false;
     };
     let mut expected = declared(before)["Resources"][old]["Properties"].take();
@@ -101,16 +110,24 @@ impl IntendedChanges<'_> {
 
     /// Fails if a removed resource is still referenced, or is the last one in its stack.
     pub(super) fn ensure_removable(&self) -> Result<(), Obstacle> {
+        let targets = self.forma.targets.iter().map(|target| (target.label.as_str(), &target.config));
+        let kept = self.kept().map(|(_, resource)| (resource.label.as_str(), &resource.properties));
+        // The references to each label, with the labels of their holders.
+        let mut references: HashMap<Label, Vec<(&str, RefTarget)>> = HashMap::new();
+        for (holder, value) in kept.chain(targets) {
+            for_each_reference(value, &mut |Ref { to, .. }| {
+                if let RefTarget::Resource { label, .. } = to {
+                    references.entry(label.clone()).or_default().push((holder, to.clone()));
+                }
+            });
+        }
+        let stacks: BTreeSet<&str> = self.kept().map(|(_, kept)| &*kept.stack).collect();
         for gone in self.gone().into_iter().map(|index| &self.forma.resources[index]) {
-            let targets = self.forma.targets.iter().map(|target| (target.label.as_str(), &target.config));
-            let mut others = self
-                .kept()
-                .map(|(_, resource)| (resource.label.as_str(), &resource.properties))
-                .chain(targets);
-            if let Some((label, _)) = others.find(|(_, value)| refers(value, gone)) {
-                return Err(Obstacle::Referenced(label.to_owned()));
+            let mut namesakes = references.get(&gone.label).into_iter().flatten();
+            if let Some((holder, _)) = namesakes.find(|(_, to)| may_name(to, gone)) {
+                return Err(Obstacle::Referenced((*holder).to_owned()));
             }
-            if self.kept().all(|(_, kept)| kept.stack != gone.stack) {
+            if !stacks.contains(&*gone.stack) {
                 return Err(Obstacle::LastOfStack);
             }
         }
@@ -126,8 +143,9 @@ impl IntendedChanges<'_> {
     ) -> Result<(), Obstacle> {
         let expected = before.each_ref().map(|before| self.expected(before));
         let mut found = declared(edited);
+        let positions = Positions::new(edited);
         for (old, change) in &self.changes {
-            if let Some(new) = index_in(edited, *change) {
+            if let Some(new) = positions.find(change.resource) {
                 let properties = &mut found["Resources"][new]["Properties"];
                 respell_documents(properties, &self.forma.resources[*old], &edited.resources[new], *change);
             }
@@ -171,24 +189,24 @@ impl IntendedChanges<'_> {
     }
 }
 
-/// Whether a value contains a reference to the resource `to`.
-fn refers(value: &Expr, to: &Resource) -> bool {
-    let is_to = |reference: &Ref| {
-        let RefTarget::Resource { stack, type_name, label } = &reference.to else { return false };
-        *label == to.label
-            && type_name.as_ref().is_none_or(|type_name| *type_name == to.type_name)
-            && stack.as_ref().is_none_or(|stack| *stack.name == *to.stack)
-    };
-    let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| {
-        found |= match leaf {
-            ExprLeaf::Ref(reference) => is_to(reference),
-            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                parts.iter().any(|part| matches!(part, Part::Ref(reference) if is_to(reference)))
+/// Whether a reference to a resource's label fits its type and its stack too.
+fn may_name(to: &RefTarget, resource: &Resource) -> bool {
+    let RefTarget::Resource { stack, type_name, .. } = to else { return false };
+    type_name.as_ref().is_none_or(|type_name| *type_name == resource.type_name)
+        && stack.as_ref().is_none_or(|stack| *stack.name == *resource.stack)
+}
+
+fn for_each_reference(value: &Expr, visit: &mut dyn FnMut(&Ref)) {
+    value.for_each_leaf(&mut |_, leaf| match leaf {
+        ExprLeaf::Ref(reference) => visit(reference),
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            for part in parts {
+                if let Part::Ref(reference) = part {
+                    visit(reference);
+                }
             }
-            ExprLeaf::Once(inner) => refers(inner, to),
-            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => false,
-        };
+        }
+        ExprLeaf::Once(inner) => for_each_reference(inner, visit),
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
     });
-    found
 }
