@@ -101,6 +101,18 @@ fn a_forgotten_resource_is_imported_again_without_a_call_that_changes_it() {
 }
 
 #[test]
+fn one_command_forgets_more_than_a_thousand_resources() {
+    let (home, cloud) = project();
+    let labels: Vec<String> = (0..1001).map(|number| format!("b{number}")).collect();
+    applied(&home, &labels.iter().map(|label| bucket(label, "")).collect::<String>(), &[]).ok();
+    let addresses = state(&home, "address");
+    let mut words = vec!["state", "rm", "--yes"];
+    words.extend(addresses.iter().map(String::as_str));
+    home.run(&words).ok();
+    assert_eq!((state(&home, "label").len(), names(&cloud).len()), (0, 1001));
+}
+
+#[test]
 fn only_applies_a_resource_with_its_dependencies_and_nothing_else() {
     let (home, cloud) = project();
     applied(&home, &bucket("old", ""), &[]).ok();

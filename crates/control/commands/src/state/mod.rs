@@ -35,7 +35,7 @@ use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
 use objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// One resource in the state, with its secrets masked.
@@ -88,15 +88,24 @@ pub(crate) fn address((stack, row): &ListedRow) -> Address<'_> {
 
 /// The row that an address matches. It may end with `@TARGET`, since a move between targets that stopped halfway leaves
 /// two rows with one address.
-pub fn find_row<'r>(name: &str, rows: &'r [ListedRow]) -> Result<&'r ListedRow, ControlError> {
+pub fn find_row<'r>(
+    name: &str,
+    rows: impl IntoIterator<Item = &'r ListedRow> + Clone,
+) -> Result<&'r ListedRow, ControlError> {
     let among = |name: &str, rows: Vec<&'r ListedRow>| -> Result<&'r ListedRow, ControlError> {
         Ok(rows[find(name, &rows.iter().copied().map(address).collect::<Vec<_>>(), "in the state")?])
     };
-    among(name, rows.iter().collect()).or_else(|error| {
+    among(name, rows.clone().into_iter().collect()).or_else(|error| {
         let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
         let is_there = |(_, row): &&ListedRow| row.is_at(target);
-        among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
+        among(name, rows.into_iter().filter(is_there).collect()).map_err(|_| error)
     })
+}
+
+/// The rows with a label that an address ends with.
+fn candidates<'r>(address: &str, by_label: &BTreeMap<&str, Vec<&'r ListedRow>>) -> Vec<&'r ListedRow> {
+    let labels = address.match_indices('/').map(|(at, _)| &address[at + 1..]).chain([address]);
+    labels.filter_map(|label| by_label.get(label)).flatten().copied().collect()
 }
 
 /// Whether an address begins with a stack.
@@ -138,7 +147,7 @@ fn retained(mut row: Row) -> Row {
             // The object has never been read, so it has no drift, and no digests of earlier secrets (`kept_marks`).
             observed: None,
             drifted_since: None,
-            kept_marks: std::collections::BTreeMap::new(),
+            kept_marks: BTreeMap::new(),
             unset: Vec::new(),
             dropped: Vec::new(),
             certainty: Certainty::Uncertain,
@@ -318,7 +327,15 @@ impl State {
             // A name means a whole resource, or single objects inside a group such as a module call.
             let mut chosen = Vec::new();
             let mut objects = Vec::new();
+            let mut by_label: BTreeMap<&str, Vec<&ListedRow>> = BTreeMap::new();
+            for row in &listed {
+                by_label.entry(row.1.label.as_str()).or_default().push(row);
+            }
             for name in &request.resources {
+                if let Ok(row) = find_row(name, candidates(name, &by_label)) {
+                    chosen.push(row);
+                    continue;
+                }
                 match find_objects(name, &listed, &self.services.catalog)? {
                     Some(named) => objects.push(named),
                     None => chosen.push(self.row_to_edit(principal, &project, name, &listed).await?),

@@ -20,9 +20,6 @@ use formwork_control as control;
 use formwork_control::Gate;
 use formwork_core_model::{ProjectId, as_text};
 
-/// The most resources that one request may name.
-const MOST_RESOURCES: usize = 1000;
-
 const ADDRESS: Parameter = Parameter {
     name: "address",
     kind: "string",
@@ -177,10 +174,8 @@ pub(super) fn remove_request(
     body: wire::StateCommand,
     query: &Query,
 ) -> Result<control::ForgetResources, ApiFailure> {
-    if !(1..=MOST_RESOURCES).contains(&body.resources.len()) {
-        return Err(ApiFailure::validation(format!(
-            "`resources` must name from 1 to {MOST_RESOURCES} resources"
-        )));
+    if body.resources.is_empty() {
+        return Err(ApiFailure::validation("`resources` must name at least one resource"));
     }
     Ok(control::ForgetResources {
         project_id: body.project_id.map(ProjectId::from),
