@@ -52,7 +52,7 @@ pub use change::{ContentChange, WrittenValues, changed_attributes, reverted_obje
 pub use change::{DriftRules, OwnObjects, UndeclaredChange, differences, undeclared_changes};
 pub use change::{PatchMark, PatchedProperty, without_defaults};
 pub use change::{added_values, dropped_message, missing_properties, with_removals};
-pub use change::{appeared, shared_elements, unset_properties, with_appeared, without_shared};
+pub use change::{appeared, may_be_shared, shared_elements, unset_properties, with_appeared, without_shared};
 pub use change::{
     baseline_in, baseline_marks, is_own_leftover, keep_baseline, with_baseline, without_baseline,
 };

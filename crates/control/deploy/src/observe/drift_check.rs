@@ -3,8 +3,8 @@
 use crate::observe::Observer;
 use crate::observe::drift::undeclared::unexplained;
 use crate::observe::drift::{ResourceDrift, drift_with};
-use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId};
-use formwork_planner::{OwnObjects, UndeclaredChange};
+use formwork_core_model::{Object, Observation, ProjectId, Row, RowId, StackId};
+use formwork_planner::{OwnObjects, UndeclaredChange, may_be_shared};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::UseFilter;
@@ -55,9 +55,13 @@ pub async fn undeclared_by_row(
         }
         found
     };
-    // The rows of the other stacks are read only if these leave something unexplained.
-    if find(rows).is_empty() {
-        return Ok(BTreeMap::new());
+    // The rows of the other stacks are read only if these leave something unexplained that another resource could manage.
+    let found = find(rows);
+    let is_shared = |object: &Object| {
+        services.catalog.is_group(&object.type_name) || may_be_shared(services.catalog.hints(), object)
+    };
+    if !rows.iter().any(|row| found.contains_key(&row.id) && row.current.as_ref().is_some_and(is_shared)) {
+        return Ok(found);
     }
     Ok(find(&rows_of_project(services, project).await?))
 }

@@ -48,7 +48,7 @@ pub use patches::{PatchMark, PatchedProperty, without_defaults};
 pub use precondition::{Reread, baseline};
 pub use recipe::{Derivation, DerivationOperand};
 pub use reverted::{changed_attributes, reverted_objects, reverted_properties};
-pub use shared::{OwnObjects, without_shared};
+pub use shared::{OwnObjects, may_be_shared, without_shared};
 pub use side_effects::WrittenValues;
 pub use undeclared::{DriftRules, UndeclaredChange, differences, undeclared_changes};
 pub use unready::until_ready;

@@ -45,7 +45,7 @@ pub fn without_shared<'r>(
 }
 
 /// Whether other resources may manage values of an object. The types without a namespace are Formwork's own.
-pub(super) fn may_be_shared(hints: &PluginHints, object: &Object) -> bool {
+pub fn may_be_shared(hints: &PluginHints, object: &Object) -> bool {
     object
         .type_name
         .as_str()
