@@ -31,14 +31,18 @@ impl ApplyPlanner {
         let mut planned = Box::pin(self.prepare_forma(caller, project, request, &mut choice)).await?;
         let mut accepted = BTreeSet::new();
         let mut warnings = Vec::new();
-        for rotation in choice.left_out {
+        let mut open = choice.left_out;
+        // Generators that were created together fall due together, and mostly nothing is in their way.
+        let all: BTreeSet<RowId> = open.iter().map(|rotation| rotation.generator.clone()).collect();
+        if all.len() > 1 && self.added_obstacles(caller, project, request, &accepted, &all).await?.is_empty()
+        {
+            accepted = all;
+            open.clear();
+        }
+        for rotation in open {
             let mut tried = accepted.clone();
             tried.insert(rotation.generator.clone());
-            let mut added = Box::pin(self.obstacles_with(caller, project, request, &tried)).await?;
-            if !added.is_empty() {
-                let anyway = Box::pin(self.obstacles_with(caller, project, request, &accepted)).await?;
-                added.retain(|obstacle| !anyway.contains(obstacle));
-            }
+            let added = self.added_obstacles(caller, project, request, &accepted, &tried).await?;
             if added.is_empty() {
                 accepted = tried;
             } else {
@@ -52,6 +56,23 @@ impl ApplyPlanner {
         let (mut prepared, checks) = planned;
         prepared.warnings.extend(warnings);
         Ok((prepared, checks))
+    }
+
+    /// The obstacles to an apply with the `tried` rotations that it does not have with the `accepted` ones.
+    async fn added_obstacles(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+        accepted: &BTreeSet<RowId>,
+        tried: &BTreeSet<RowId>,
+    ) -> Result<Vec<Obstacle>, ControlError> {
+        let mut added = Box::pin(self.obstacles_with(principal, project, request, tried)).await?;
+        if !added.is_empty() {
+            let anyway = Box::pin(self.obstacles_with(principal, project, request, accepted)).await?;
+            added.retain(|obstacle| !anyway.contains(obstacle));
+        }
+        Ok(added)
     }
 
     /// The obstacles to an apply with the rotations of some generators.

@@ -12,6 +12,7 @@ use crate::planning::common::admit_declarations;
 use crate::planning::desired_state::{OpenPlan, PlannedState};
 use crate::planning::generators::RotationFinder;
 use crate::planning::generators::due::RotationChoice;
+use crate::planning::kept_reads::KeptReads;
 use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::stored_credentials::with_stored_credentials;
@@ -30,7 +31,7 @@ use crate::records::stacks::{NamedStack, RecordChanges, known_stacks, paused, st
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Mode, Plan,
-    ProjectId, Row, StackId, is_target_stack, target_stack,
+    ProjectId, Row, StackId, is_target_stack,
 };
 use formwork_deploy::assess::PlannedCommand;
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -105,7 +106,7 @@ struct Recorded {
     warnings: Vec<Diagnostic>,
 }
 
-/// Plans the apply of a forma.
+/// Plans the apply of a forma, for one request.
 pub(crate) struct ApplyPlanner {
     pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
@@ -113,6 +114,7 @@ pub(crate) struct ApplyPlanner {
     patches: PatchCompleter,
     adopter: Adopter,
     rotations: RotationFinder,
+    kept_reads: Arc<KeptReads>,
 }
 
 impl ApplyPlanner {
@@ -125,6 +127,7 @@ impl ApplyPlanner {
             patches: PatchCompleter::new(services, planner),
             adopter: Adopter::new(services, planner, pipeline),
             rotations: RotationFinder::new(services, planner),
+            kept_reads: Arc::default(),
         }
     }
 
@@ -184,7 +187,7 @@ impl ApplyPlanner {
         validate::check_no_repetition(&whole.forma)?;
         let renames = stack_renames(&self.services, caller, project, whole).await?;
         let narrowed = selection::narrowed(&whole.forma, &whole.options.decisions)?;
-        let targets = self.services.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.targets(project).await?.rows.clone();
         let selected = narrowed.as_ref().unwrap_or(&*whole.forma);
         let completed = with_stored_credentials(&self.services, caller, project, selected, &targets).await?;
         let request = match completed.or(narrowed) {
@@ -250,7 +253,8 @@ impl ApplyPlanner {
         // The scope is that of the whole forma, so that changes to the stacks outside `--only` are not cascades.
         let mut scope = scope_of(&whole.forma, project);
         scope.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
-        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
+        let mut input =
+            FormaPlanInput { scope, kept_reads: self.kept_reads.clone(), ..FormaPlanInput::new(desired) };
         input.provider_plan_cache = self.provider_plan_cache(caller, project, whole);
 
         moves::add_whole_source(whole, &mut input);

@@ -19,6 +19,7 @@ use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::shared::request::Intent;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded;
 use futures_util::future::BoxFuture;
 
 impl Formae {
@@ -74,7 +75,7 @@ impl Formae {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let caller = &self.planner.authorise(principal, &project, Purpose::Plan, &request.forma).await?;
             check_project_exists(&self.services, &project).await?;
-            ApplyPlanner::new(self).planned_outputs(caller, &project, request).await
+            loaded::afresh(ApplyPlanner::new(self).planned_outputs(caller, &project, request)).await
         })
     }
 
@@ -87,37 +88,41 @@ impl Formae {
         unchanged: Option<Box<UnchangedStacks>>,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
-        check_project_exists(&self.services, project).await?;
-        let applies = ApplyPlanner::new(self);
-        let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
-        prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
-        // The notes are the source lines and variables for the history. Only a run records the authors of
-        // policies.
-        match intent {
-            Intent::Preview => prepared.notes = notes::lines(&request.forma, &prepared.plan),
-            Intent::Save | Intent::Review => {
-                prepared.notes =
-                    notes::notes(&self.services.catalog, &request.forma, &prepared.plan).saved(caller);
-                prepared.takes_decisions_later = true;
+        loaded::afresh(async move {
+            check_project_exists(&self.services, project).await?;
+            let applies = ApplyPlanner::new(self);
+            let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
+            prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);
+            // The notes are the source lines and variables for the history. Only a run records the authors of
+            // policies.
+            match intent {
+                Intent::Preview => prepared.notes = notes::lines(&request.forma, &prepared.plan),
+                Intent::Save | Intent::Review => {
+                    prepared.notes =
+                        notes::notes(&self.services.catalog, &request.forma, &prepared.plan).saved(caller);
+                    prepared.takes_decisions_later = true;
+                }
+                Intent::Run => {
+                    prepared.notes = notes::notes(&self.services.catalog, &request.forma, &prepared.plan);
+                    sign_policies(&self.services, caller, project, &mut prepared.records).await?;
+                }
             }
-            Intent::Run => {
-                prepared.notes = notes::notes(&self.services.catalog, &request.forma, &prepared.plan);
-                sign_policies(&self.services, caller, project, &mut prepared.records).await?;
+            if intent != Intent::Preview {
+                prepared.file_changes = applies.file_changes(project, request, &checks.warnings).await?;
+                Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared))
+                    .await?;
+                if prepared.plan.is_no_op() {
+                    prepared.confirms = super::confirmed_parts::by_stack(request, &prepared.plan);
+                }
             }
-        }
-        if intent != Intent::Preview {
-            prepared.file_changes = applies.file_changes(project, request, &checks.warnings).await?;
-            Box::pin(upstream::catch_up(&self.services, &request.forma, request.mode, &mut prepared)).await?;
-            if prepared.plan.is_no_op() {
-                prepared.confirms = super::confirmed_parts::by_stack(request, &prepared.plan);
+            if let Some(unchanged) = unchanged {
+                unchanged.add_to(&mut prepared, &mut checks, intent);
             }
-        }
-        if let Some(unchanged) = unchanged {
-            unchanged.add_to(&mut prepared, &mut checks, intent);
-        }
-        // If the request asks for a restore after a failure, prepare what that needs.
-        self.restorer.arm(caller, &mut prepared, &request.options, intent).await?;
-        let request = AssessRequest { caller, options: &request.options, intent };
-        self.pipeline.assessor.assess(prepared, request, &checks).await
+            // If the request asks for a restore after a failure, prepare what that needs.
+            self.restorer.arm(caller, &mut prepared, &request.options, intent).await?;
+            let request = AssessRequest { caller, options: &request.options, intent };
+            self.pipeline.assessor.assess(prepared, request, &checks).await
+        })
+        .await
     }
 }

@@ -23,6 +23,7 @@ use formwork_deploy::shared::steps::changes_state;
 use formwork_forma_model::{Forma, Part, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -149,7 +150,8 @@ async fn preview_whole(
 ) -> Result<(Preview, Vec<Diagnostic>), ControlError> {
     let caller = &formae.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
     let applies = ApplyPlanner::new(formae);
-    let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
+    let (mut prepared, mut checks) =
+        loaded::afresh(applies.prepare_with_rotations(caller, project, request)).await?;
     prepared.declared_stacks = declared_stacks(&request.forma, &prepared.plan);
     let warnings = std::mem::take(&mut checks.warnings);
     // These are about the narrowed plan.

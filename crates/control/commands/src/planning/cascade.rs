@@ -6,7 +6,7 @@ use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
 use super::{FormaPlanInput, FormaPlanner};
 use crate::records::from_rows::{Rows, ordering_references, rebuild_declaration};
-use crate::records::stacks::{StackDoc, name_of_stack};
+use crate::records::stacks::{StackDoc, StackRecord, name_of_stack};
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
     Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
@@ -17,9 +17,11 @@ use formwork_deploy::shared::targets::replacement::{cannot_move, last_key, leavi
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded;
 use formwork_store_core::Record as _;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The rows that a plan changes although the forma does not declare them.
 #[derive(Debug, Default)]
@@ -141,8 +143,7 @@ impl FormaPlanner {
             let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
             let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
             // `protect` and `retain` apply even if the apply that declared them has not succeeded yet.
-            if is_new && let Some(record) = StackDoc::load(&*self.services.reader, row.stack.as_str()).await?
-            {
+            if is_new && let Some(record) = &*self.record_of_stack(&row.stack).await? {
                 stack.gained.policy = record.doc.unconfirmed_flags().policy();
             }
             if *is_deleted {
@@ -162,7 +163,7 @@ impl FormaPlanner {
             cascade.following.insert(row.id.clone());
             // The rebuilt declaration may refer to stacks that are not loaded yet.
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
-                let Some(referred) = self.services.reader.row(reference).await? else { continue };
+                let Some(referred) = self.services.row(reference).await? else { continue };
                 if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
                     cascade.known.insert(key, referred.stack);
                 }
@@ -347,8 +348,15 @@ impl FormaPlanner {
         if let Some(known) = known {
             return Ok(Some(known.key.clone()));
         }
-        let record = StackDoc::load(&*self.services.reader, stack.as_str()).await?;
-        Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
+        let record = self.record_of_stack(stack).await?;
+        Ok((*record).as_ref().map(|record| StackKey::new(desired.project.clone(), record.doc.label.clone())))
+    }
+
+    async fn record_of_stack(&self, stack: &StackId) -> Result<Arc<Option<StackRecord>>, ControlError> {
+        let load = async {
+            Ok(StackDoc::load(&*self.services.reader, stack.as_str()).await?.map(StackRecord::from))
+        };
+        loaded::once(stack.as_str(), load).await
     }
 }
 

@@ -1,5 +1,6 @@
 //! Loads the rows that a plan needs, and reads their objects.
 
+use super::cascade::Cascade;
 use super::selection::referred_by;
 use super::{FormaPlanInput, FormaPlanner, referred};
 use crate::records::reaped::ReapedTargets;
@@ -109,7 +110,11 @@ impl FormaPlanner {
         known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
         let mut rows = Vec::new();
         for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
-            let more = self.services.reader.rows(id).await?;
+            let more = if input.is_narrow && !is_target_stack(id) {
+                self.related_rows(&input.cascade, id).await?
+            } else {
+                self.services.rows(id).await?
+            };
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
@@ -123,6 +128,19 @@ impl FormaPlanner {
             object.deletion_policy = DeletionPolicy::Retain;
         }
         Ok((rows, known))
+    }
+
+    /// The rows of a stack that are in a cascade, have a reference from it or to it, or are not settled.
+    async fn related_rows(&self, cascade: &Cascade, stack: &StackId) -> Result<Vec<Row>, ControlError> {
+        let all = self.services.shared_rows(stack).await?;
+        let mut related = &cascade.following | &cascade.going;
+        for id in &cascade.following {
+            related.extend(self.services.row(id).await?.into_iter().flat_map(|row| row.references));
+        }
+        let is_related = |row: &&Row| {
+            related.contains(&row.id) || row.references.iter().any(|on| cascade.has(on)) || !is_settled(row)
+        };
+        Ok(all.rows.iter().filter(is_related).cloned().collect())
     }
 
     /// Reads the objects of some rows, if their reads were deferred.
@@ -141,15 +159,22 @@ impl FormaPlanner {
         &self,
         caller: &AuthorisedCaller,
         input: &mut FormaPlanInput,
-        to_read: Vec<Row>,
+        mut to_read: Vec<Row>,
     ) -> Result<(), ControlError> {
-        let FormaPlanInput { desired, rows, observed, relocations, provider_plan_cache, .. } = input;
+        let FormaPlanInput { desired, rows, observed, relocations, provider_plan_cache, kept_reads, .. } =
+            input;
         let fresh = &provider_plan_cache.fresh;
+        to_read.retain(|row| {
+            let Some(observation) = kept_reads.reuse(row, fresh) else { return true };
+            observed.insert(row.id.clone(), observation);
+            false
+        });
         let seen = self
             .pipeline
             .observer
             .observe_as_declared(caller, desired, relocations, to_read, rows, fresh)
             .await?;
+        kept_reads.keep(rows, &seen, fresh);
         observed.extend(seen);
         Ok(())
     }
@@ -171,11 +196,13 @@ fn unpatched_rows(desired: &Desired, rows: &[Row]) -> BTreeSet<RowId> {
             labels.insert(label.clone());
         });
     }
-    let is_unpatched = |row: &&Row| {
-        let is_settled = row.intent.is_none() && row.deposed.is_empty();
-        patched.contains(&row.stack) && is_settled && !labels.contains(&row.label)
-    };
+    let is_unpatched =
+        |row: &&Row| patched.contains(&row.stack) && is_settled(row) && !labels.contains(&row.label);
     rows.iter().filter(is_unpatched).map(|row| row.id.clone()).collect()
+}
+
+fn is_settled(row: &Row) -> bool {
+    row.intent.is_none() && row.deposed.is_empty()
 }
 
 /// Whether `desired` declares this target.

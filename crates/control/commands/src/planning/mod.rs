@@ -14,6 +14,7 @@ pub(crate) mod empty_stacks;
 pub(crate) mod forced;
 pub(crate) mod generators;
 mod inner_replacements;
+pub mod kept_reads;
 pub(crate) mod left_behind;
 mod load;
 pub(crate) mod local_files;
@@ -80,6 +81,9 @@ pub struct FormaPlanInput {
     pub watched: Vec<Ref>,
     /// For the preview of a template: whether the properties that use a parameter without a value are left out.
     pub is_incomplete: bool,
+    /// For a plan that only answers a question about its cascade, and never runs: whether unrelated rows are left out.
+    pub is_narrow: bool,
+    pub kept_reads: Arc<kept_reads::KeptReads>,
 }
 
 impl FormaPlanInput {
@@ -102,6 +106,8 @@ impl FormaPlanInput {
             released: BTreeSet::new(),
             watched: Vec::new(),
             is_incomplete: false,
+            is_narrow: false,
+            kept_reads: Arc::default(),
         }
     }
 

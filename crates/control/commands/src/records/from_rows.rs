@@ -140,7 +140,7 @@ pub async fn properties_of<'r>(
     let Some(object) = &row.current else { return Ok(Observed::default()) };
     for id in &row.references {
         if !known.contains_key(id) {
-            known.extend(services.reader.row(id).await?.map(|found| (id, Cow::Owned(found))));
+            known.extend(services.row(id).await?.map(|found| (id, Cow::Owned(found))));
         }
     }
     let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();

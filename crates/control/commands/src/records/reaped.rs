@@ -1,7 +1,7 @@
 //! Reaped targets: those that were unreachable for so long that Formwork stopped managing their resources. Their rows
 //! stay in the state and are skipped until a forma declares the target again.
 
-use formwork_core_model::{ErrorCode, ProjectId, Row, TargetName, target_stack};
+use formwork_core_model::{ErrorCode, ProjectId, Row, TargetName};
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -21,7 +21,8 @@ impl ReapedTargets {
         Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
     }
 
-    pub(crate) fn contains(&self, target: &TargetName) -> bool {
+    /// Whether a target is among them.
+    pub fn contains(&self, target: &TargetName) -> bool {
         self.0.contains(target)
     }
 
@@ -61,5 +62,5 @@ impl ReapedTargets {
 
 /// The reaped targets of a project.
 pub async fn reaped_targets(services: &Services, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
-    Ok(ReapedTargets::among(&services.reader.rows(&target_stack(project)).await?))
+    Ok(ReapedTargets::among(&services.targets(project).await?.rows))
 }

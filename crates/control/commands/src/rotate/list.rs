@@ -16,6 +16,7 @@ use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{GENERATORS, Query, Searchable};
+use formwork_services::services::loaded;
 use formwork_services::types::generator_type::{drawn_at, due_at};
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
@@ -73,7 +74,7 @@ impl Formae {
         project: Option<&'a ProjectId>,
         query: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<ListedGenerator>, ControlError>> {
-        Box::pin(async move {
+        Box::pin(loaded::afresh(async move {
             let project = &authorise::project_of(principal, project)?;
             let query = Query::maybe(query, &GENERATORS)?;
             let caller = &self
@@ -96,7 +97,7 @@ impl Formae {
             }
             all.sort_by(|left, right| (&left.stack, &left.label).cmp(&(&right.stack, &right.label)));
             Ok(all)
-        })
+        }))
     }
 
     /// Adds a generator's users and obstacles.
@@ -172,7 +173,7 @@ impl Formae {
             .authoriser
             .authorise(principal, project, Purpose::Plan, Effect::Stack(label.clone()).into())
             .await?;
-        let preview = self.assess_rotation(caller, project, &request, generator, Intent::Preview).await;
+        let preview = self.assess_rotation(caller, project, &request, generator, Intent::Preview, true).await;
         Obstacle::all(preview, &BTreeSet::new())
     }
 }

@@ -2,7 +2,8 @@
 //! The state no longer has their declarations, so no rotation reaches them.
 
 use crate::formae::Formae;
-use crate::records::stacks::{all_stacks, name_of_stack};
+use crate::planning::generators::untracked::untracked_rows;
+use crate::records::stacks::name_of_stack;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
@@ -14,15 +15,10 @@ impl Formae {
         project: &ProjectId,
         generator: &Row,
     ) -> Result<Vec<Row>, ControlError> {
-        let mut rows = Vec::new();
         // The index of references between stacks answers only with live rows.
-        for stack in all_stacks(&*self.services.reader, project).await? {
-            // A damaged row of another stack must not stop a rotation.
-            let mut own = self.services.reader.rows(&stack.id).await.unwrap_or_default();
-            own.retain(|row| row.current.is_none() && row.references.contains(&generator.id));
-            rows.extend(own);
-        }
-        Ok(rows)
+        let untracked = untracked_rows(&self.services, project).await?;
+        let is_lost = |row: &&Row| row.current.is_none() && row.references.contains(&generator.id);
+        Ok(untracked.iter().map(|(_, row)| row).filter(is_lost).cloned().collect())
     }
 
     /// A warning for each of them. A refusal could last for ever, since such a row stays if its resource leaves the source.

@@ -27,6 +27,7 @@ use formwork_identity::Principal;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
+use formwork_services::services::loaded;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -82,12 +83,13 @@ impl Formae {
                 .authoriser
                 .authorise(principal, &project, purpose, Effect::Stack(stack).into())
                 .await?;
-            let assessed = self.assess_rotation(caller, &project, request, row, intent).await?;
+            let assessed =
+                loaded::afresh(self.assess_rotation(caller, &project, request, row, intent, false)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
     }
 
-    /// Plans the rotation of a generator, and assesses its plan.
+    /// Plans the rotation of a generator, and assesses its plan. A [narrow](FormaPlanInput::is_narrow) one only shows the obstacles.
     pub(crate) async fn assess_rotation<'a>(
         &self,
         caller: &'a AuthorisedCaller,
@@ -95,11 +97,12 @@ impl Formae {
         request: &'a Rotate,
         generator: Row,
         intent: Intent,
+        is_narrow: bool,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         let address =
             format!("{}/{}", name_of_stack(&self.services, &generator.stack).await?, generator.label);
         let (mut prepared, checks) =
-            Box::pin(self.prepare_rotation(caller, project, request, generator)).await?;
+            Box::pin(self.prepare_rotation(caller, project, request, generator, is_narrow)).await?;
         prepared.notes.rotates = Some(address);
         let request = AssessRequest { caller, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
@@ -177,7 +180,7 @@ impl Formae {
         generator: Row,
     ) -> Result<FormaPlanInput, ControlError> {
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
-        let mut input = FormaPlanInput::new(nothing);
+        let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
         self.planner.add_following(caller, &mut input, vec![generator], OnFailure::Continue).await?;
         let (rows, known) = self.planner.stored_rows(&input).await?;
         input.rows = rows;
@@ -192,11 +195,12 @@ impl Formae {
         project: &ProjectId,
         request: &Rotate,
         generator: Row,
+        is_narrow: bool,
     ) -> Result<(PreparedPlan, CommandChecks<'_>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
         let warnings = Box::pin(self.lost_user_warnings(caller, project, &generator)).await?;
         let id = generator.id.clone();
-        let mut input = self.input_of(caller, project, generator).await?;
+        let mut input = FormaPlanInput { is_narrow, ..self.input_of(caller, project, generator).await? };
         input.provider_plan_cache =
             self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
         self.planner.load(caller, &mut input).await?;

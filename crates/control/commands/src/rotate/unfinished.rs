@@ -7,6 +7,7 @@ use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{ProjectId, Row};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded;
 use futures_util::future::BoxFuture;
 
 /// The generators among a stack's `rows` whose last rotation has not reached all their users, in any stack.
@@ -19,7 +20,7 @@ pub fn unfinished_rotations<'a>(
     project: &'a ProjectId,
     rows: &'a [Row],
 ) -> BoxFuture<'a, Result<Vec<ChangedUpstream>, ControlError>> {
-    Box::pin(async move {
+    Box::pin(loaded::afresh(async move {
         let mut unfinished = Vec::new();
         for generator in rows {
             if !was_rotated(generator) {
@@ -40,7 +41,7 @@ pub fn unfinished_rotations<'a>(
             }
         }
         Ok(unfinished)
-    })
+    }))
 }
 
 fn was_rotated(row: &Row) -> bool {

@@ -6,7 +6,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_background::health::TargetHealth;
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::stacks::policies::{label_of, named_policies};
-use formwork_commands::records::stacks::{StackRecord, visible_stacks};
+use formwork_commands::records::stacks::{StackRecord, counted_rows, visible_stacks};
 use formwork_commands::records::unmanaged::{UnmanagedDoc, found_docs, found_id};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
@@ -182,16 +182,23 @@ impl Inventory {
             let query = Query::maybe(request.query.as_deref(), &STACKS)?;
             let reaped = reaped_targets(&self.services, &project).await?;
             let mut stacks = Vec::new();
-            for record in visible_stacks(&self.services, principal, &project, &query, "label").await? {
-                if !query.passes(&record) {
-                    continue;
-                }
-                let rows = self.services.reader.rows(&record.id).await?;
-                let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
-                // Hide a stack whose only resources are on reaped targets.
-                if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
-                    continue;
-                }
+            let mut records = visible_stacks(&self.services, principal, &project, &query, "label").await?;
+            records.retain(|record| query.passes(record));
+            let ids = records.iter().map(|record| record.id.clone()).collect();
+            let counts =
+                counted_rows(&self.services, &project, ids, |used| reaped.contains(&used.at.target)).await?;
+            for record in records {
+                let resources = if let Some(count) = counts.get(&record.id) {
+                    *count
+                } else {
+                    let rows = self.services.reader.rows(&record.id).await?;
+                    let count = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
+                    // Hide a stack whose only resources are on reaped targets.
+                    if count == 0 && rows.iter().any(|row| reaped.hides(row)) {
+                        continue;
+                    }
+                    count
+                };
                 stacks.push(InventoryStack {
                     id: record.id.to_string(),
                     label: record.doc.label,

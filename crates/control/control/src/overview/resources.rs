@@ -1,17 +1,19 @@
 //! Searches the resources of stacks and formations.
 
-use super::Overview;
+use super::{Overview, VisibleStack};
 use formwork_access::authorise;
+use formwork_commands::records::stacks::counted_rows;
 use formwork_commands::state::objects::objects_of;
 use formwork_commands::state::{StateEntry, entry};
-use formwork_core_model::{NativeId, ProjectId};
+use formwork_core_model::{NativeId, ProjectId, StackId};
 use formwork_deploy::observe::drift::{ResourceDrift, stored_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
-use formwork_store_core::Page;
+use formwork_store_core::{Page, TargetUse};
 use futures_util::future::BoxFuture;
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 
 /// A resource, with its drift if the caller may plan its stack.
 type ResourceWithDrift = (StateEntry, Option<ResourceDrift>);
@@ -59,8 +61,16 @@ impl Overview {
             let mut stacks = self.visible(principal, &project, filter.stack.as_deref()).await?;
             stacks.retain(|stack| stack.may_plan || !filter.drifted);
             let mut page: Page<ResourceWithDrift> = Page { items: Vec::new(), total: 0 };
+            let counts = self.counted(&project, filter, &stacks).await?;
             for stack in stacks {
-                let known = self.known_drift(&stack).await?;
+                let is_full = page.items.len() >= limit;
+                if let Some(count) = counts.get(&stack.id)
+                    && (is_full || page.total + count <= offset)
+                {
+                    page.total += count;
+                    continue;
+                }
+                let known = if is_full && !filter.drifted { None } else { self.known_drift(&stack).await? };
                 let first = page.items.len();
                 for row in self.live_rows(&stack).await? {
                     let listed = (stack.name.clone(), row);
@@ -107,5 +117,22 @@ impl Overview {
             }
             Ok(page)
         })
+    }
+
+    /// The number of resources that pass a filter, for the stacks whose rows need not be read for that.
+    async fn counted(
+        &self,
+        project: &ProjectId,
+        filter: &ResourceFilter,
+        stacks: &[VisibleStack],
+    ) -> Result<BTreeMap<StackId, usize>, ControlError> {
+        if filter.search.is_some() || filter.type_name.is_some() || filter.drifted {
+            return Ok(BTreeMap::new());
+        }
+        // A formation's row has two entries in the index while its type changes.
+        let ids = stacks.iter().filter(|stack| !stack.is_formation).map(|stack| stack.id.clone()).collect();
+        let has_objects =
+            |used: &TargetUse| filter.objects && self.services.catalog.is_group(&used.at.type_name);
+        counted_rows(&self.services, project, ids, has_objects).await
     }
 }

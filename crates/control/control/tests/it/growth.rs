@@ -1,12 +1,14 @@
 //! One stack costs the same among few stacks or many.
 
 use crate::effects::{allow, site, with};
-use crate::world::{Cloud, World};
+use crate::generators::{stack, things};
+use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};
 use formwork_control::{
-    Cadence, PolicyTimers, Principal, Requirement, RotationTimers, StackFilter, SyncTimers,
+    Cadence, InventoryQuery, PluginTypes, PolicyTimers, Principal, Requirement, ResourceFilter,
+    RotationTimers, StackFilter, SyncTimers,
 };
-use formwork_core_model::{Json, as_text};
+use formwork_core_model::{Json, NativeId, PluginHints, as_text};
 use formwork_plugin::Scope;
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
@@ -117,4 +119,72 @@ async fn a_further_target_adds_the_same_to_a_discovery_among_few_stacks_or_many(
         added.push(estate.cost(estate.world.discover()).await - before);
     }
     assert!(added[0] > 0 && added[0] == added[1], "{added:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_loads_the_targets_once() {
+    let estate = Estate::with_others(3).await;
+    let world = &estate.world;
+    let rights = [
+        allow("stacks:ListStacks", "stack:*"),
+        allow("stacks:PlanStack", "stack:*"),
+        allow("stacks:ApplyStack", "stack:own"),
+    ];
+    let developer = &world.caller("developer", &rights);
+    let request = &world.request(with(site("own"), "/Resources/0/Properties/value", "changed".into()));
+    let plan = || Box::pin(async { world.control.formae.plan(developer, request).await.unwrap() });
+    let before = estate.cost(plan()).await;
+    for number in 0..10 {
+        world.apply(site(&format!("further{number}-"))).await.unwrap();
+    }
+    assert_eq!(estate.cost(plan()).await - before, 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lists_count_the_rows_outside_their_page_without_reading_them() {
+    let estate = Estate::with_others(3).await;
+    let World { control, admin, .. } = &estate.world;
+    let all = ResourceFilter { objects: true, ..ResourceFilter::default() };
+    let mut costs = Vec::new();
+    for size in [2, 30] {
+        estate.world.apply(forma("zoo", size)).await.unwrap();
+        let lists = async {
+            let page = control.overview.resources(admin, &all, 2, 1).await.unwrap();
+            let stacks: Vec<&str> = page.items.iter().map(|(entry, _)| entry.stack.as_str()).collect();
+            assert_eq!((stacks, page.total), (vec!["shared", "team0-"], 5 + size));
+            let stacks = control.inventory.stacks(admin, &InventoryQuery::default()).await.unwrap();
+            assert_eq!(stacks.iter().map(|stack| stack.resources).collect::<Vec<_>>(), [1, 1, 1, 1, 1, size]);
+        };
+        costs.push(estate.cost(Box::pin(lists)).await);
+    }
+    assert_eq!(costs[0], costs[1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn drift_that_no_other_resource_can_explain_loads_no_other_stack() {
+    let mut hints = PluginHints::default();
+    hints.add_complete_reads("MEM");
+    hints.add_separate_types("MEM");
+    let (provider, plugins) = things();
+    let clock = Arc::new(Paused(Instant::now()));
+    let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+    let plugins = PluginTypes { hints: Arc::new(hints), ..plugins };
+    let (control, admin, project) = open("things", store.clone(), clock, plugins).await;
+    let estate = Estate { world: World { control, admin, project, provider }, store };
+    let world = &estate.world;
+    let own = stack("a", &[("own", "text".into())]);
+    world.apply(own.clone()).await.unwrap();
+    world.cloud().objects.get_mut(&NativeId::from("own")).unwrap()["note"] = "added".into();
+
+    let request = world.request(own);
+    let others = ["one", "two", "three"].map(|name| (name, Json::from("text")));
+    let mut costs = Vec::new();
+    for size in [1, 3] {
+        world.apply(stack("b", &others[..size])).await.unwrap();
+        let plan = async { world.control.formae.plan(&world.admin, &request).await.unwrap() };
+        costs.push(estate.cost(Box::pin(plan)).await);
+    }
+    assert_eq!(costs[0], costs[1]);
+    let report = world.control.drift_reports.project(&world.admin, Some(&world.project)).await.unwrap();
+    assert!(report.stacks.iter().any(|stack| stack.stack == "a" && stack.has_drifted()));
 }

@@ -8,9 +8,7 @@ use super::Requirements;
 use crate::approval::Approvals;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::target_config::Config;
-use formwork_core_model::{
-    Catalog as _, Place, ProjectId, ResourceKind, Row, StackId, TargetName, target_stack,
-};
+use formwork_core_model::{Catalog as _, Place, ProjectId, ResourceKind, Row, StackId, TargetName};
 use formwork_engine::ScopeRecord;
 use formwork_services::error::ControlError;
 use formwork_store_core::{TargetUse, TypeAtTarget, UseFilter};
@@ -96,7 +94,7 @@ impl Approvals {
         let guardians = required.stacks.keys().cloned().collect();
         let names =
             self.services.conventions.stacks_called(&*self.services.reader, project, guardians).await?;
-        let targets = self.services.reader.rows(&target_stack(project)).await?;
+        let targets = self.services.targets(project).await?.rows.clone();
         let mut used = self.targets_of_stacks(project, names.keys().cloned().collect(), &targets).await?;
         // A stack and a formation may have one name.
         let mut by_name: BTreeMap<&String, Vec<&StackId>> = BTreeMap::new();

@@ -42,7 +42,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::log::{self, Stage};
 use formwork_services::records::stack_users::StackUser;
-use formwork_services::services::Services;
+use formwork_services::services::{Services, loaded};
 use formwork_store_core::{DeletionRules, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -228,14 +228,17 @@ impl Assessor {
         request: AssessRequest<'a>,
         front_end: &'s dyn FrontEndChecks,
     ) -> BoxFuture<'s, Result<AssessedPlan<'a>, ControlError>> {
-        Box::pin(async move {
+        let is_preview = request.intent == Intent::Preview;
+        let assessing = async move {
             let _stage = Stage::for_plan("assess", &prepared.plan);
             log::changes(&prepared.plan);
             self.observe_unsettled(request.caller, &mut prepared).await?;
             self.load_stack_secrets(request.caller, &mut prepared).await?;
             let assessment = guards::run(&self.context(&prepared, request, front_end), |_| true).await?;
             Ok(AssessedPlan { prepared, request, assessment })
-        })
+        };
+        // A plan that may run is judged by the present state, which may have changed while its objects were read.
+        if is_preview { Box::pin(loaded::sharing(assessing)) } else { Box::pin(loaded::afresh(assessing)) }
     }
 
     /// Checks a saved plan against the stored state. Only a dry run also reads its objects. The full assessment is made

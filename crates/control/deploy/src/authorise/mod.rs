@@ -398,7 +398,7 @@ impl AuthorisedCaller {
         let mut found;
         if effects.iter().any(|effect| is_about_target(effect)) && !may_all(self, &self.project, &[APPLY]) {
             found = self.usage.lock().await;
-            // The targets are read each time, so one that appeared meanwhile counts as somebody else's.
+            // The guards of a run read the targets again, so one that appeared meanwhile counts as somebody else's.
             targets = self.authoriser.shared_targets(&self.project, &mut found, &effects).await?;
             usage = &found;
         }

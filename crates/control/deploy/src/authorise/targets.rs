@@ -49,8 +49,8 @@ impl EffectAuthoriser {
         usage: &mut TargetUsage,
         effects: &[&Effect],
     ) -> Result<BTreeMap<String, SharedTarget>, ControlError> {
-        let rows = self.services.reader.rows(&target_stack(project)).await?;
-        let stored: BTreeMap<_, _> = self.addresses(&rows).collect();
+        let shared = self.services.targets(project).await?;
+        let stored: BTreeMap<_, _> = self.addresses(&shared.rows).collect();
         let mut labels = BTreeSet::new();
         let mut addresses = Vec::new();
         for effect in effects {

@@ -17,9 +17,11 @@ use formwork_core_model::{
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded::StackRows;
 use formwork_store_core::{DomainTx, Reader, StoreError};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The actor that plugins see in a `scope` call.
 pub(crate) const ACTOR: &str = "agent:scope";
@@ -50,7 +52,7 @@ pub struct Scopes<'a> {
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
     /// The rows of each project's shared targets.
-    shared: BTreeMap<ProjectId, Vec<Row>>,
+    shared: BTreeMap<ProjectId, Arc<StackRows>>,
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
     /// The scopes that plugins reported for targets without a record.
     unrecorded: Vec<(ProjectId, Row, Scope)>,
@@ -309,8 +311,7 @@ impl<'a> Scopes<'a> {
     /// Reads the shared targets of a project, unless that was done.
     async fn load_shared(&mut self, project: &ProjectId) -> Result<(), ControlError> {
         if !self.shared.contains_key(project) {
-            self.shared
-                .insert(project.clone(), self.locator.services.reader.rows(&target_stack(project)).await?);
+            self.shared.insert(project.clone(), self.locator.services.targets(project).await?);
         }
         Ok(())
     }
@@ -318,7 +319,8 @@ impl<'a> Scopes<'a> {
     /// Reads the recorded scopes of all shared targets at once, and uses only those for them.
     pub(crate) async fn use_all_records(&mut self, project: &ProjectId) -> Result<(), ControlError> {
         self.load_shared(project).await?;
-        let targets: Vec<&Row> = self.shared[project].iter().filter(|row| row.current.is_some()).collect();
+        let targets: Vec<&Row> =
+            self.shared[project].rows.iter().filter(|row| row.current.is_some()).collect();
         let records = ScopeRecord::read_several(&*self.locator.services.reader, &targets).await?;
         for (target, record) in targets.into_iter().zip(records) {
             // A damaged record is an error only once its target is compared.
@@ -352,7 +354,7 @@ impl<'a> Scopes<'a> {
             let shared = target_stack(project);
             let new = self.new_targets.iter().map(|endpoint| &endpoint.row);
             let new = new.filter(|row| shares_targets && row.stack == shared);
-            let mut rows = own.iter().chain(&self.shared[project]).chain(new);
+            let mut rows = own.iter().chain(&self.shared[project].rows).chain(new);
             let row = rows.find(|row| is_target_named(row, target.as_str())).cloned();
             self.targets.insert(key.clone(), row);
         }

@@ -14,7 +14,7 @@ use crate::shared::secrets::managed;
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
     Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, ProjectId, Ref, RefPath,
-    Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask, target_stack,
+    Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask,
 };
 use formwork_engine::Share;
 use formwork_identity::Principal;
@@ -282,7 +282,7 @@ impl Observer {
         suspects: Option<&BTreeSet<String>>,
     ) -> Result<StackSecrets, ControlError> {
         let mut rows = self.services.reader.rows(stack).await?;
-        rows.extend(self.services.reader.rows(&target_stack(project)).await?);
+        rows.extend(self.services.targets(project).await?.rows.clone());
         let mut all_reads = Reads::new();
         let mut sources = sources;
         if let SecretSources::StateAndProviders(caller, reads) = sources {

@@ -3,6 +3,7 @@
 pub mod blocking;
 pub mod conventions;
 pub mod engine;
+pub mod loaded;
 pub mod notifier;
 pub mod pending_restores;
 pub mod rule_engine;

@@ -15,6 +15,7 @@ mod rotating;
 mod secret_consumers;
 mod secret_only_stores;
 pub(crate) mod texts;
+pub(crate) mod untracked;
 mod versions;
 
 pub(crate) use due::RotationFinder;

@@ -1,7 +1,7 @@
 //! Stops a rotation that would skip a user of its generator, because a patch has replaced that user's secret. The state no
 //! longer has its declaration, and the patched secret would stay valid.
 
-use crate::records::stacks::all_stacks;
+use super::untracked::untracked_rows;
 use formwork_core_model::generator::{draws_again, is_generator};
 use formwork_core_model::{Action, ErrorCode, Row, Step};
 use formwork_deploy::assess::GuardContext;
@@ -24,22 +24,20 @@ pub(crate) async fn check(
             || PatchMark::from_metadata(&step.metadata).is_none()
     };
     let stays =
-        |row: &&Row| !plan.steps.iter().any(|step| step.row.existing() == Some(&row.id) && ends_patch(step));
+        |row: &Row| !plan.steps.iter().any(|step| step.row.existing() == Some(&row.id) && ends_patch(step));
     for draw in plan.steps.iter().filter(|step| is_generator(&step.type_name) && draws_again(step)) {
         let Some(generator) = draw.row.existing() else { continue };
         let sources =
             with_users(services, &plan.project, [generator.clone()].into()).await?.into_keys().collect();
-        for stack in all_stacks(&*services.reader, &plan.project).await? {
-            let is_patched = |row: &&Row| {
-                let may_be_user = row.stack == draw.stack && !row.references.contains(generator);
-                PatchMark::from_metadata(row.declared_metadata())
-                    .is_some_and(|mark| mark.has_replaced_secret_of(row, &sources, may_be_user))
-            };
-            // A damaged row of another stack must not stop a rotation.
-            let rows = services.reader.rows(&stack.id).await.unwrap_or_default();
-            for row in rows.iter().filter(is_patched).filter(stays) {
+        let is_patched = |row: &Row| {
+            let may_be_user = row.stack == draw.stack && !row.references.contains(generator);
+            PatchMark::from_metadata(row.declared_metadata())
+                .is_some_and(|mark| mark.has_replaced_secret_of(row, &sources, may_be_user))
+        };
+        for (stack, row) in untracked_rows(services, &plan.project).await?.iter() {
+            if is_patched(row) && stays(row) {
                 let (name, label) = if caller.sees_row(row).await? {
-                    (format!("`{}/{}`", stack.doc.label, row.label), shell_word(row.label.as_str()))
+                    (format!("`{stack}/{}`", row.label), shell_word(row.label.as_str()))
                 } else {
                     ("a resource that you may not see".to_owned(), "LABEL".to_owned())
                 };

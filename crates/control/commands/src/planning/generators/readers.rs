@@ -4,8 +4,9 @@
 //! the value, so it is refused.
 
 use super::secret_only_stores::publishes;
+use super::untracked::untracked_rows;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::stacks::{all_stacks, name_of_stack};
+use crate::records::stacks::name_of_stack;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
@@ -43,28 +44,25 @@ pub(super) async fn readers_of(
     let users = with_users(&planner.services, project, [generator.clone()].into()).await?;
     let users: BTreeSet<RowId> = users.into_keys().collect();
     let mut readers = Vec::new();
-    for stack in all_stacks(&*planner.services.reader, project).await? {
-        // A damaged row of another stack must not stop a rotation.
-        let rows = planner.services.reader.rows(&stack.id).await.unwrap_or_default();
-        for row in rows.iter().filter(|row| row.current.is_some() && !row.is_reaped()) {
-            let is_group = match planner.services.catalog.kind_of(&row.type_name) {
-                ResourceKind::DataSource => false,
-                // A group that is sent the value has it for that reason.
-                ResourceKind::Group if !users.contains(&row.id) => true,
-                _ => continue,
-            };
-            if opened_slots(planner, &row.id).await?.iter().any(|slot| contains(slot.expose(), &values)) {
-                let mut takers = referrers_of(planner, row, &rows).await?;
-                takers.retain(|taker| may_take(taker, &row.id));
-                readers.push(SecretReader {
-                    row: row.clone(),
-                    generator: label.clone(),
-                    is_linked: row.references.iter().any(|id| users.contains(id)),
-                    takers,
-                    is_group,
-                    users: users.clone(),
-                });
-            }
+    for (_, row) in untracked_rows(&planner.services, project).await?.iter() {
+        let is_group = match planner.services.catalog.kind_of(&row.type_name) {
+            _ if row.current.is_none() || row.is_reaped() => continue,
+            ResourceKind::DataSource => false,
+            // A group that is sent the value has it for that reason.
+            ResourceKind::Group if !users.contains(&row.id) => true,
+            _ => continue,
+        };
+        if opened_slots(planner, &row.id).await?.iter().any(|slot| contains(slot.expose(), &values)) {
+            let mut takers = planner.services.referrers(row).await?;
+            takers.retain(|taker| may_take(taker, &row.id));
+            readers.push(SecretReader {
+                row: row.clone(),
+                generator: label.clone(),
+                is_linked: row.references.iter().any(|id| users.contains(id)),
+                takers,
+                is_group,
+                users: users.clone(),
+            });
         }
     }
     Ok(readers)
@@ -140,9 +138,9 @@ pub(super) async fn waiting_groups(
         if !publishes(&store.type_name, store.declared_metadata(), &planner.services.catalog) {
             continue;
         }
-        let near = planner.services.reader.rows(&store.stack).await?;
-        for row in referrers_of(planner, &store, &near).await? {
-            if planner.services.catalog.kind_of(&row.type_name) == ResourceKind::Group
+        for row in planner.services.referrers(&store).await? {
+            if row.current.is_some()
+                && planner.services.catalog.kind_of(&row.type_name) == ResourceKind::Group
                 && !row.declared_metadata().lifecycle().depends_on.is_empty()
             {
                 groups.push(row.id);
@@ -150,18 +148,6 @@ pub(super) async fn waiting_groups(
         }
     }
     Ok(groups)
-}
-
-/// The rows of any stack that have an object and refer to a row. `near` are those of its own stack.
-async fn referrers_of(planner: &FormaPlanner, source: &Row, near: &[Row]) -> Result<Vec<Row>, ControlError> {
-    let mut rows: Vec<Row> = near.iter().filter(|row| row.references.contains(&source.id)).cloned().collect();
-    for (referrer, referred) in planner.services.reader.inbound(&source.stack).await? {
-        if referred == source.id {
-            rows.extend(planner.services.reader.row(&referrer).await?);
-        }
-    }
-    rows.retain(|row| row.current.is_some());
-    Ok(rows)
 }
 
 /// The contents of those slots of a row that are JSON.

@@ -74,7 +74,7 @@ impl RotationFinder {
         }
         // Plan the users as they are stored, without reading or asking any provider.
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
-        let mut input = FormaPlanInput::new(nothing);
+        let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
         self.planner
             .add_following(caller, &mut input, users.values().cloned().collect(), OnFailure::Continue)
             .await?;

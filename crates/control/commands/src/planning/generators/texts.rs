@@ -269,7 +269,7 @@ async fn read_texts(
     for id in &row.references {
         let found = match known.get(id) {
             Some(version) => Some(Row::clone(version)),
-            None => services.reader.row(id).await?,
+            None => services.row(id).await?,
         };
         if let Some(row) = found.filter(Row::is_live) {
             referred.push((StackKey::new(project.clone(), name_of_stack(services, &row.stack).await?), row));

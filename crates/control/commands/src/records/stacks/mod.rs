@@ -570,6 +570,28 @@ pub(crate) async fn name_of_stack(services: &Services, stack: &StackId) -> Resul
     Ok(name.to_owned())
 }
 
+/// The number of live rows in each of some stacks, from the index of targets. A stack is left out if only its rows can tell,
+/// or if one of its entries `needs_rows`.
+pub async fn counted_rows(
+    services: &Services,
+    project: &ProjectId,
+    stacks: Vec<StackId>,
+    needs_rows: impl Fn(&TargetUse) -> bool,
+) -> Result<BTreeMap<StackId, usize>, ControlError> {
+    let mut counts: BTreeMap<StackId, usize> = stacks.iter().map(|stack| (stack.clone(), 0)).collect();
+    let mut types = BTreeSet::new();
+    for used in services.reader.target_uses(project, UseFilter::Stacks(stacks)).await? {
+        // A row that is moving between two targets has an entry at each.
+        let is_at_several = !types.insert((used.stack.clone(), used.at.type_name.clone()));
+        if is_at_several || used.is_unknown() || needs_rows(&used) {
+            counts.remove(&used.stack);
+        } else if let Some(count) = counts.get_mut(&used.stack) {
+            *count += used.rows;
+        }
+    }
+    Ok(counts)
+}
+
 /// The label of each of these stacks with its rows, which are read at once.
 pub async fn stacks_with_rows(
     services: &Services,

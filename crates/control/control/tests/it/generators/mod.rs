@@ -1,5 +1,6 @@
 //! Generated secrets and their rotation (INV-43).
 
+mod cost;
 mod list;
 mod patched_users;
 mod postponed;

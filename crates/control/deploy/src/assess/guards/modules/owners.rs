@@ -18,7 +18,7 @@ use formwork_core_model::target_config::Config;
 use formwork_core_model::{
     Action, ActorId, Catalog as _, Comparison, Condition, DeletionPolicy, Diagnostic, ErrorCode, Evidence,
     Json, Place, Plan, ProjectId, Row, RowRef, Sameness, StackId, Step, TypeName, is_target_stack,
-    target_stack, usual_spelling,
+    usual_spelling,
 };
 use formwork_engine::{Reach, Registry};
 use formwork_plugin::ResourcePlugin;
@@ -131,7 +131,7 @@ impl Assessor {
             return Ok(Vec::new());
         }
 
-        let shared_targets = self.services.reader.rows(&target_stack(project)).await?;
+        let shared_targets = self.services.targets(project).await?.rows.clone();
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
         let stack_names = self.names_in(plan, &rows).await?;
         let hidden = caller.hidden_among(&stack_names);
