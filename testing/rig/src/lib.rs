@@ -32,7 +32,7 @@ pub use forward::forward_to;
 pub use installed_providers::copy_provider;
 pub use moto::Moto;
 pub use part::{KUBERNETES_MINORS, Part};
-pub use postgres::{Bouncer, NetworkPostgres, SkipReason, TestPostgres, free_port};
+pub use postgres::{Bouncer, DistantPostgres, NetworkPostgres, SkipReason, TestPostgres, free_port};
 pub use progress::is_step_progress;
 pub use project::Project;
 pub use project_server::ProjectServer;

@@ -9,12 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::task::JoinHandle;
 use tokio_postgres::config::SslMode as Negotiate;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Config};
-
-/// Whether the server process was started for this client. A pooler starts its own, and sets the client's name later.
-const IS_DIRECT: &str = "SELECT source = 'client' AND reset_val = $1 FROM pg_catalog.pg_settings \
-    WHERE name = 'application_name'";
 
 /// A session that has answered a query.
 #[derive(Debug)]
@@ -23,8 +18,6 @@ pub struct Connected {
     pub client: Client,
     /// The task that does its I/O. It ends after the client is dropped.
     pub task: JoinHandle<()>,
-    /// Whether a pooler may run each transaction in another server process, so that nothing may be kept in the session.
-    pub is_pooled: bool,
 }
 
 /// Connects to the first server that accepts. `connect_timeout` applies to each address, and covers TLS, authentication
@@ -182,25 +175,19 @@ pub(crate) async fn addresses(server: &Server) -> Result<Vec<IpAddr>, Cause> {
     Ok(found.map(|address| address.ip()).collect())
 }
 
-/// Logs in, and runs a first query that detects a connection pooler.
+/// Logs in, and runs a first query.
 async fn open_session(config: &Config, tls: Tls) -> Result<Connected, Cause> {
     let (client, mut connection) = config.connect(tls).await.map_err(Cause::Driver)?;
-    let name = config.get_application_name();
     // The connection gets its task only afterwards, so that a time-out here closes the socket.
-    let rows = {
-        let parameters: [(&(dyn ToSql + Sync), Type); 1] = [(&name, Type::TEXT)];
-        tokio::select! {
-            biased;
-            rows = client.query_typed(IS_DIRECT, &parameters) => rows,
-            ended = &mut connection => {
-                let closed = |()| Cause::Io(std::io::ErrorKind::ConnectionAborted.into());
-                return Err(ended.map_or_else(Cause::Driver, closed));
-            }
+    tokio::select! {
+        biased;
+        answer = client.batch_execute("SELECT 1") => answer.map_err(Cause::Driver)?,
+        ended = &mut connection => {
+            let closed = |()| Cause::Io(std::io::ErrorKind::ConnectionAborted.into());
+            return Err(ended.map_or_else(Cause::Driver, closed));
         }
-    };
-    let is_direct =
-        rows.map_err(Cause::Driver)?.first().is_some_and(|row| matches!(row.try_get(0), Ok(true)));
+    }
     // Whoever uses the client learns of a failure of the connection.
     let task = tokio::spawn(async move { drop(connection.await) });
-    Ok(Connected { client, task, is_pooled: !is_direct })
+    Ok(Connected { client, task })
 }

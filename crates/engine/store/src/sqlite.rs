@@ -4,7 +4,9 @@
 //! writer. Several processes may use one file; their writers take turns.
 
 use crate::generation::{self, Checkpoints, Incomplete};
-use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, create_or_check};
+use crate::sql::{
+    Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
+};
 use crate::{Clock, StoreError, SystemClock};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::StoreResult;
@@ -14,7 +16,7 @@ use rusqlite::{OpenFlags, ToSql};
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A store in one SQLite file.
 pub type SqliteStore = SqlStore<Sqlite>;
@@ -65,14 +67,11 @@ impl SqliteStore {
     pub fn open(path: impl AsRef<Path>, options: &SqliteOptions) -> Result<Self, StoreError> {
         let path = path.as_ref();
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
-        let mut writer = SqliteConnection::open(path, Role::Writer, options)?;
-        writer.control(Control::Begin)?;
-        create_or_check(&mut writer, DIALECT)?;
-        writer.control(Control::Commit)?;
+        let writer = SqliteConnection::open(path, Role::Writer, options)?;
         let readers = (0..options.readers.max(1))
             .map(|_| SqliteConnection::open(path, Role::Reader, options))
             .collect::<StoreResult<_>>()?;
-        Self::over(writer, readers)
+        Self::over(writer, readers, |writer| create_or_check(writer, DIALECT))
     }
 
     /// Checks, before a store is opened in this process, that its file is not a partial or an outdated copy.
@@ -137,6 +136,8 @@ struct SqliteConnection {
     clock: Arc<dyn Clock>,
     /// Whether a statement has failed since the last one that began or ended a transaction or a savepoint.
     spoiled: bool,
+    /// When the last transaction began.
+    began: Instant,
     /// The checkpoints of the write-ahead log, which only a writer runs.
     checkpoints: Option<Checkpoints>,
 }
@@ -153,6 +154,11 @@ impl Drop for SqliteConnection {
 #[derive(Debug, thiserror::Error)]
 #[error("the transaction was rolled back by an earlier error")]
 struct NoTransaction;
+
+/// Why a writer has given up waiting.
+#[derive(Debug, thiserror::Error)]
+#[error("another process holds the lock of the database")]
+struct Locked;
 
 /// Why the log could not be emptied.
 #[derive(Debug, thiserror::Error)]
@@ -191,7 +197,14 @@ impl SqliteConnection {
         };
         let (connection, checkpoints) =
             connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
-        Ok(Self { connection, role, clock: options.clock.clone(), spoiled: false, checkpoints })
+        Ok(Self {
+            connection,
+            role,
+            clock: options.clock.clone(),
+            spoiled: false,
+            began: Instant::now(),
+            checkpoints,
+        })
     }
 
     /// Prepares a statement, binds its parameters and passes it to `run`. A fault marks the current unit as failed.
@@ -250,10 +263,9 @@ fn damaged(column: usize, error: &rusqlite::types::FromSqlError) -> StoreError {
 }
 
 impl SqlTx for SqliteConnection {
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<()> {
         self.run(sql, params, |statement| {
-            let changed = statement.raw_execute().map_err(|error| fault("writing a record", error))?;
-            Ok(changed as u64)
+            statement.raw_execute().map(drop).map_err(|error| fault("writing a record", error))
         })
     }
 
@@ -284,6 +296,7 @@ impl Connection for SqliteConnection {
             (Control::Begin, Role::Reader) | (Control::BeginSnapshot, _) => {
                 ("BEGIN", "beginning a transaction")
             }
+            (Control::Settle, _) => return Ok(()),
             (Control::Commit, _) => ("COMMIT", "committing"),
             (Control::RollBack, _) => ("ROLLBACK", "rolling back"),
             (Control::Savepoint, _) => ("SAVEPOINT unit", "beginning a unit"),
@@ -291,14 +304,28 @@ impl Connection for SqliteConnection {
             (Control::RollBackTo, _) => ("ROLLBACK TO unit", "rolling back a unit"),
         };
         self.spoiled = false;
-        self.connection
-            .prepare_cached(statement)
-            .and_then(|mut statement| statement.raw_execute())
-            .map_err(|error| fault(doing, error))?;
+        self.connection.prepare_cached(statement).and_then(|mut statement| statement.raw_execute()).map_err(
+            |error| match error.sqlite_error_code() {
+                Some(rusqlite::ErrorCode::DatabaseBusy) => fault(doing, Locked),
+                _ => fault(doing, error),
+            },
+        )?;
+        if control == Control::Begin {
+            self.began = Instant::now();
+        }
         if let (Control::Commit, Some(checkpoints)) = (control, &mut self.checkpoints) {
             checkpoints.after_commit(&self.connection);
         }
         Ok(())
+    }
+
+    fn is_distant(&self) -> bool {
+        false
+    }
+
+    fn millis_locked(&self) -> Option<String> {
+        let millis = self.began.elapsed().as_millis();
+        (millis > LONG_LOCK_MILLIS).then(|| millis.to_string())
     }
 
     /// Does nothing: a connection to a file is never lost.

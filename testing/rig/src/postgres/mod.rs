@@ -1,7 +1,9 @@
 //! A throw-away PostgreSQL server for tests.
 
+mod distant;
 mod network;
 
+pub use distant::DistantPostgres;
 pub use network::{Bouncer, NetworkPostgres, free_port};
 
 use postgres::{Client, NoTls};

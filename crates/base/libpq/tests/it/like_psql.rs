@@ -96,7 +96,6 @@ fn ours(text: &str, client_defaults: &ClientDefaults) -> Result<String, String> 
     let settings = Settings::resolve(text, client_defaults).map_err(|error| error.to_string())?;
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let connected = connect(&settings).await.map_err(|error| error.to_string())?;
-        assert!(!connected.is_pooled);
         Ok(connected.client.query_one(WHO, &[]).await.unwrap().get(0))
     })
 }

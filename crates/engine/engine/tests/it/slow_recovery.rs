@@ -36,7 +36,7 @@ impl Backend for Slow {
 impl Snapshots for Slow {
     async fn read<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
+        job: impl Fn(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         tokio::time::sleep(Duration::from_secs(2)).await;
         self.0.read(job).await

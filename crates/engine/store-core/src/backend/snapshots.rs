@@ -15,10 +15,10 @@ use std::sync::Arc;
 
 /// A database that runs read-only transactions. Every implementation is a [`Reader`].
 pub trait Snapshots: Send + Sync + 'static {
-    /// Runs a read-only job on one consistent snapshot.
+    /// Runs a read-only job on one consistent snapshot. It may be [rehearsed](super::LeaseTables::rehearse) first.
     fn read<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
+        job: impl Fn(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> impl Future<Output = Result<T, StoreError>> + Send;
 }
 
@@ -127,9 +127,11 @@ impl<S: Snapshots> Reader for S {
 
     async fn open_operations(&self) -> Result<Vec<OpenOperation>, StoreError> {
         self.read(|tables| {
+            let leases = tables.held_leases()?.into_iter();
+            let holders: Vec<_> = leases.filter_map(rules::holder_of).collect();
             let mut open = Vec::new();
             for (id, record) in tables.open_operations()? {
-                let holder = tables.leases_of(&id)?.into_iter().find_map(rules::holder_of);
+                let holder = holders.iter().find(|holder| holder.operation == id).cloned();
                 open.push(OpenOperation { id, record, holder });
             }
             Ok(open)
@@ -225,7 +227,7 @@ impl<S: Snapshots> Reader for S {
         let project = project.cloned();
         let type_name = type_name.to_owned();
         let key = key.clone();
-        self.read(move |tables| rules::find_object(tables, project.as_ref(), &type_name, &key)).await
+        self.read(move |tables| tables.find_object(project.as_ref(), &type_name, &key)).await
     }
 
     async fn objects(&self, query: &ListQuery) -> Result<Page<StoredObject>, StoreError> {

@@ -19,6 +19,9 @@ use std::sync::Arc;
 /// The result of a table operation.
 pub type StoreResult<T> = Result<T, StoreError>;
 
+/// The steps of a [rehearsal](LeaseTables::rehearse).
+pub type Rehearsal<'a> = &'a mut dyn FnMut(&mut dyn Tables) -> StoreResult<()>;
+
 /// The lease of a stack, or of another [`Lock`](crate::Lock). A stack's fence is kept when the lease is released.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lease {
@@ -92,7 +95,7 @@ pub fn is_going(row: &Row) -> bool {
     row.status == RowStatus::Deleted || row.intent.as_ref().is_some_and(|intent| goes(intent.kind))
 }
 
-/// Leases, and the clock by which they expire.
+/// Leases, the clock by which they expire, and the transaction itself.
 pub trait LeaseTables {
     /// Returns the store's time, which may be constant within a transaction.
     fn now(&mut self) -> StoreResult<Timestamp>;
@@ -100,6 +103,12 @@ pub trait LeaseTables {
     fn enforces_fences(&self) -> bool {
         true
     }
+    /// Announces the reads that are about to follow, so that a distant database can fetch them in one round trip. It
+    /// runs `steps` on tables in which every read finds nothing and no write has an effect, and ignores their error.
+    /// Other backends do not run them.
+    ///
+    /// No result depends on it: a read that was not announced, or whose table was written since, costs a round trip.
+    fn rehearse(&mut self, _steps: Rehearsal<'_>) {}
     /// Returns the lease of a stack, if it has ever been granted.
     fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>>;
     /// Returns the leases of an operation, sorted by stack.
@@ -235,8 +244,8 @@ pub trait ObjectTables {
     fn insert_object(&mut self, object: &StoredObject) -> StoreResult<()>;
     /// Replaces an object.
     fn update_object(&mut self, object: &StoredObject) -> StoreResult<()>;
-    /// Deletes an object with its keys and links. Returns whether it existed.
-    fn delete_object(&mut self, id: &str) -> StoreResult<bool>;
+    /// Deletes an object with its keys and links.
+    fn delete_object(&mut self, id: &str) -> StoreResult<()>;
     /// Returns the id of the object that has a unique key.
     fn key_owner(
         &mut self,
@@ -244,6 +253,15 @@ pub trait ObjectTables {
         type_name: &str,
         key: &UniqueKey,
     ) -> StoreResult<Option<String>>;
+    /// Returns the object that has a unique key.
+    fn find_object(
+        &mut self,
+        project: Option<&ProjectId>,
+        type_name: &str,
+        key: &UniqueKey,
+    ) -> StoreResult<Option<StoredObject>> {
+        self.key_owner(project, type_name, key)?.map_or(Ok(None), |id| self.object(&id))
+    }
     /// Replaces an object's unique keys.
     fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()>;
     /// Replaces an object's links.

@@ -280,7 +280,7 @@ impl Backend for MemStore {
 impl Snapshots for MemStore {
     async fn read<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
+        job: impl Fn(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let mut inner = self.shared.lock();
         if inner.gone {

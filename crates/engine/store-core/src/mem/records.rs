@@ -53,13 +53,13 @@ impl ObjectTables for MemTables<'_> {
         Ok(())
     }
 
-    fn delete_object(&mut self, id: &str) -> StoreResult<bool> {
-        let Some(kept) = self.state.objects.get(id).cloned() else { return Ok(false) };
+    fn delete_object(&mut self, id: &str) -> StoreResult<()> {
+        let Some(kept) = self.state.objects.get(id).cloned() else { return Ok(()) };
         self.set_keys(&kept.object, &[])?;
         self.set_links(id, &[])?;
         self.state.typed.remove(&(kept.object.type_name.clone(), kept.number));
         self.state.objects.remove(&id.to_owned());
-        Ok(true)
+        Ok(())
     }
 
     fn key_owner(

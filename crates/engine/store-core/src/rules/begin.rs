@@ -3,34 +3,35 @@
 
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, StoreResult, Tables};
-use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
+use crate::{Begin, Begun, DomainError, HistoryEntry, LeaseGuard, Link, Locks, ObjectWrite};
 use formwork_core_model::{ErrorCode, Plan, RowRef, RowState, StackId, StepId};
 use std::collections::BTreeSet;
 
 /// Implements [`Store::begin`](crate::Store::begin). If a lock is held or the plan is outdated, nothing is written.
 pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> StoreResult<Begun> {
+    tables.rehearse(&mut |tables| {
+        tables.held_leases()?;
+        moved_row(tables, &begin.plan)?;
+        begin.locks.used.iter().try_for_each(|(_, target, _)| tables.row_head(target).map(drop))?;
+        begin.requires.iter().try_for_each(|id| tables.object(id).map(drop))?;
+        store(tables, begin.clone()).map(drop)
+    });
     if let Some(holder) = lease::blocker(tables, &begin.locks.wanted)? {
         return Ok(Begun::Held(holder));
     }
     // The plan is outdated if a row or a target has changed since it was made.
-    let states = |stack: &_| {
-        let heads = tables.row_heads(stack)?.into_iter();
-        StoreResult::Ok(
-            heads.map(|RowHead { id, label, revision, .. }| RowState { id, label, revision }).collect(),
-        )
-    };
-    if let Some(step) = begin.plan.first_moved(states)? {
+    if let Some(step) = moved_row(tables, &begin.plan)? {
         return Ok(Begun::Moved(step));
     }
     if let Some(step) = moved_target(tables, &begin)? {
         return Ok(Begun::Moved(step));
     }
-    for id in begin.requires {
-        if tables.object(&id)?.is_none() {
-            return Err(DomainError::NotFound { id }.into());
-        }
-    }
-    // The checks have passed: take the leases, and store the operation.
+    require_all(tables, &begin.requires)?;
+    store(tables, begin).map(Begun::Running)
+}
+
+/// Takes the leases of an operation that has passed the checks, and stores it.
+fn store(tables: &mut dyn Tables, begin: Begin) -> StoreResult<LeaseGuard> {
     let operation = &begin.operation.id;
     let leases = lease::leases_for(tables, operation, &begin.locks.wanted)?;
     let guard = lease::grant(tables, leases, operation, &begin.owner, begin.ttl_millis)?;
@@ -44,9 +45,7 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> StoreResult<Begun>
     for row in begin.new_rows {
         rows::insert(tables, &guard, row)?;
     }
-    for claim in begin.claims {
-        rows::claim(tables, claim)?;
-    }
+    rows::claim_all(tables, &begin.claims)?;
     commit::append(tables, operation, &[begin.started])?;
     for event in &begin.events {
         tables.append_event(event)?;
@@ -55,7 +54,26 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> StoreResult<Begun>
     for record in &begin.audit {
         tables.append_audit(record)?;
     }
-    Ok(Begun::Running(guard))
+    Ok(guard)
+}
+
+/// Fails if one of the objects is missing.
+fn require_all(tables: &mut dyn Tables, ids: &[String]) -> StoreResult<()> {
+    tables.rehearse(&mut |tables| ids.iter().try_for_each(|id| tables.object(id).map(drop)));
+    for id in ids {
+        if tables.object(id)?.is_none() {
+            return Err(DomainError::NotFound { id: id.clone() }.into());
+        }
+    }
+    Ok(())
+}
+
+/// The first step whose row has changed since planning.
+fn moved_row(tables: &mut dyn Tables, plan: &Plan) -> StoreResult<Option<StepId>> {
+    plan.first_moved(|stack| {
+        let heads = tables.row_heads(stack)?.into_iter();
+        Ok(heads.map(|RowHead { id, label, revision, .. }| RowState { id, label, revision }).collect())
+    })
 }
 
 /// A step whose target has changed since planning, or that deletes a target which has gained a resource.
@@ -101,11 +119,9 @@ fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[St
         needed.extend(links.iter().filter(|link| link.field == Link::NEEDS).map(|link| link.to.clone()));
     }
     objects::write_all(tables, writes)?;
-    for id in needed {
-        if tables.object(&id)?.is_none() {
-            return Err(DomainError::NotFound { id }.into());
-        }
-    }
+    tables
+        .rehearse(&mut |tables| deleted.iter().try_for_each(|id| tables.links_to(id, usize::MAX).map(drop)));
+    require_all(tables, &needed)?;
     // An object cannot be deleted while a stack outside this operation needs it.
     for id in deleted {
         let is_foreign = |from: &str| stacks.iter().all(|stack| stack.as_str() != from);

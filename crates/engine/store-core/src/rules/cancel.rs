@@ -47,5 +47,5 @@ pub(crate) fn cancel_request(tables: &mut dyn Tables, operation: &OperationId) -
 
 /// Deletes the request of an operation that ends.
 pub(super) fn forget(tables: &mut dyn Tables, operation: &OperationId) -> StoreResult<()> {
-    tables.delete_object(&id_of(operation)).map(drop)
+    tables.delete_object(&id_of(operation))
 }

@@ -9,11 +9,21 @@ use formwork_core_model::{JournalEntry, OperationId, Timestamp};
 
 /// Stores a unit if the guard's leases are still held, and ends the operation if the unit says so.
 pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) -> StoreResult<()> {
+    tables.rehearse(&mut |tables| {
+        tables.leases_of(&guard.operation)?;
+        tables.next_sequence(&guard.operation)?;
+        tables.operation(&guard.operation)?;
+        tables.append_entries(&unit.entries)?;
+        store(tables, guard, unit.clone(), Vec::new())
+    });
     let leases = lease::held(tables, guard)?;
     append(tables, &guard.operation, &unit.entries)?;
-    for row in unit.rows {
-        rows::write(tables, guard, row)?;
-    }
+    store(tables, guard, unit, leases)
+}
+
+/// Stores all of a unit but its entries.
+fn store(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit, leases: Vec<Lease>) -> StoreResult<()> {
+    rows::write_all(tables, guard, unit.rows)?;
     for slot in unit.row_slots {
         tables.put_row_slot(&slot.row, &slot.slot, slot.sealed.as_ref())?;
     }

@@ -126,8 +126,9 @@ pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> StoreResul
 /// Makes the guard's leases expire `ttl_millis` from now. One that has expired is renewed too, unless it was taken
 /// over.
 pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64) -> StoreResult<()> {
+    let leases = not_taken(tables, guard)?;
     let expires_at = tables.now()?.plus(ttl_millis);
-    for mut lease in not_taken(tables, guard)? {
+    for mut lease in leases {
         if let Some(holder) = &mut lease.holder {
             holder.expires_at = expires_at;
         }

@@ -18,7 +18,6 @@ pub(crate) use digest::logical_digest;
 pub(crate) use domain::domain;
 pub(crate) use lease::{blocker, holder_of, renew, take_over};
 pub use objects::domain_tx;
-pub(crate) use objects::find as find_object;
 pub(crate) use plans::save_plan;
 pub use rows::objects_of;
 pub(crate) use rows::observe;

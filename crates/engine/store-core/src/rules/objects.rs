@@ -10,13 +10,18 @@ use formwork_core_model::{ProjectId, Timestamp};
 /// Carries out writes that belong to another transaction.
 pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> StoreResult<()> {
     for write in writes {
-        match write {
-            ObjectWrite::Insert(object) => drop(insert(tables, object)?),
-            ObjectWrite::Update(change) => drop(update(tables, change)?),
-            ObjectWrite::Delete { id } => _ = tables.delete_object(&id)?,
-        }
+        tables.rehearse(&mut |tables| write_one(tables, write.clone()));
+        write_one(tables, write)?;
     }
     Ok(())
+}
+
+fn write_one(tables: &mut dyn Tables, write: ObjectWrite) -> StoreResult<()> {
+    match write {
+        ObjectWrite::Insert(object) => insert(tables, object).map(drop),
+        ObjectWrite::Update(change) => update(tables, change).map(drop),
+        ObjectWrite::Delete { id } => tables.delete_object(&id),
+    }
 }
 
 /// Stores a new object at version 1. Fails if its id or one of its unique keys is taken.
@@ -89,19 +94,6 @@ fn ensure_keys_free(tables: &mut dyn Tables, object: &StoredObject, keys: &[Uniq
     Ok(())
 }
 
-/// The object that has a unique key.
-pub(crate) fn find(
-    tables: &mut dyn Tables,
-    project: Option<&ProjectId>,
-    type_name: &str,
-    key: &UniqueKey,
-) -> StoreResult<Option<StoredObject>> {
-    match tables.key_owner(project, type_name, key)? {
-        Some(id) => tables.object(&id),
-        None => Ok(None),
-    }
-}
-
 /// The tables as a job over objects sees them.
 pub(super) struct Objects<'a>(pub(super) &'a mut dyn Tables);
 
@@ -136,7 +128,9 @@ impl DomainTx for Objects<'_> {
     }
 
     fn delete(&mut self, id: &str) -> Result<bool, DomainError> {
-        self.0.delete_object(id).map_err(for_job)
+        // A damaged object exists too, and a fault of the store shows again in the delete or its commit.
+        let existed = !matches!(self.0.object(id), Ok(None));
+        self.0.delete_object(id).map(|()| existed).map_err(for_job)
     }
 
     fn find(
@@ -145,7 +139,7 @@ impl DomainTx for Objects<'_> {
         type_name: &str,
         key: &UniqueKey,
     ) -> Result<Option<StoredObject>, DomainError> {
-        find(self.0, project, type_name, key).map_err(for_job)
+        self.0.find_object(project, type_name, key).map_err(for_job)
     }
 
     fn links_to(&mut self, id: &str, most: usize) -> Result<Vec<(String, String, String)>, DomainError> {

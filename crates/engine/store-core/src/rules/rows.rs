@@ -3,56 +3,81 @@
 use crate::backend::{RowHead, RowPlacement, StoreResult, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess, TypeAtTarget};
 use formwork_core_model::{Label, Row, RowId, StackId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most rows that an error lists.
 const MOST_REFERRERS: usize = 10;
 
+/// The stored version of a row, as far as its next write depends on it.
+#[derive(Default)]
+struct Before {
+    head: Option<RowHead>,
+    /// They are read only if the new version has any.
+    references: Vec<RowId>,
+    objects: Vec<OwnedObject>,
+}
+
 /// Stores a row that must not exist yet, with revision 1.
 pub(super) fn insert(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> StoreResult<()> {
-    put(tables, guard, row, None)
+    ensure_writable(tables, guard, &row, None)?;
+    put(tables, row, &Before::default())
 }
 
-/// Stores the new state of a row and increments its revision.
-pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> StoreResult<()> {
-    let before = tables.row_head(&row.id)?;
-    put(tables, guard, row, before)
+/// Stores the new states of rows and increments their revisions. All reads come first, so that they can be rehearsed.
+pub(super) fn write_all(tables: &mut dyn Tables, guard: &LeaseGuard, rows: Vec<Row>) -> StoreResult<()> {
+    let stored = rows.iter().map(|row| read_before(tables, guard, row)).collect::<StoreResult<Vec<_>>>()?;
+    let mut written = BTreeSet::new();
+    for (row, before) in rows.into_iter().zip(stored) {
+        let before = if written.insert(row.id.clone()) { before } else { read_before(tables, guard, &row)? };
+        put(tables, row, &before)?;
+    }
+    Ok(())
 }
 
-/// Stores a row that the guard's operation may write, and updates the indexes of its references, objects and targets.
-/// `before` describes the stored version, if there is one.
-fn put(
+/// Reads the stored version of a row, and checks that it may be replaced.
+fn read_before(tables: &mut dyn Tables, guard: &LeaseGuard, row: &Row) -> StoreResult<Before> {
+    let head = tables.row_head(&row.id)?;
+    ensure_writable(tables, guard, row, head.as_ref())?;
+    let references = if row.references.is_empty() { Vec::new() } else { tables.references(&row.id)? };
+    Ok(Before { head, references, objects: tables.objects_of(&row.id)? })
+}
+
+/// Fails unless the guard's operation may write a row. `before` describes the stored version, if there is one.
+fn ensure_writable(
     tables: &mut dyn Tables,
     guard: &LeaseGuard,
-    mut row: Row,
-    before: Option<RowHead>,
+    row: &Row,
+    before: Option<&RowHead>,
 ) -> StoreResult<()> {
     let may_write = |stack, label| access(guard, stack, label) > Some(TargetAccess::Use);
-    let is_held = may_write(&row.stack, &row.label)
-        && before.as_ref().is_none_or(|head| may_write(&head.stack, &head.label));
+    let is_held =
+        may_write(&row.stack, &row.label) && before.is_none_or(|head| may_write(&head.stack, &head.label));
     if tables.enforces_fences() && !is_held {
         // An operation changes the stacks and targets that it holds, and no others (INV-14).
         return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
     }
     // This write begins the row's deletion.
-    if is_going(&row) && !before.as_ref().is_some_and(|head| head.going) {
-        ensure_unreferenced(tables, &row, guard)?;
+    if is_going(row) && !before.is_some_and(|head| head.going) {
+        ensure_unreferenced(tables, row, guard)?;
     }
-    row.revision = before.as_ref().map_or(1, |head| head.revision + 1);
-    match &before {
+    Ok(())
+}
+
+/// Stores a row, and updates the indexes of its references, objects and targets.
+fn put(tables: &mut dyn Tables, mut row: Row, before: &Before) -> StoreResult<()> {
+    let head = before.head.as_ref();
+    row.revision = head.map_or(1, |head| head.revision + 1);
+    match head {
         None => tables.insert_row(&row)?,
         Some(head) => tables.update_row(&row, head.placement(&row))?,
     }
-    index_targets(tables, &row, before.as_ref())?;
-    let is_new = before.is_none();
-    if before.is_some_and(|head| head.refers) || !row.references.is_empty() {
-        let to = sorted(&row.references);
-        if tables.references(&row.id)? != to {
-            tables.set_references(&row.id, &to)?;
-        }
+    index_targets(tables, &row, head)?;
+    let to = sorted(&row.references);
+    if before.references != to || (to.is_empty() && head.is_some_and(|head| head.refers)) {
+        tables.set_references(&row.id, &to)?;
     }
     let objects = objects_of(&row);
-    // A new row has no index entries yet.
-    if (!is_new || !objects.is_empty()) && tables.objects_of(&row.id)? != objects {
+    if before.objects != objects {
         tables.set_objects(&row.id, &objects)?;
     }
     Ok(())
@@ -107,22 +132,21 @@ fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> S
     Ok(taken || tables.lease(&row.stack)?.is_some_and(|lease| lease.holder.is_some()))
 }
 
-/// Indexes a row under an object that it is about to import, until the row is written again.
-pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> StoreResult<()> {
-    let Claim { row, object, elsewhere } = claim;
-    for owner in
-        tables.owners(&object)?.into_iter().filter(|owner| *owner != row && !elsewhere.contains(owner))
-    {
-        if has_or_takes(tables, &owner, &object)? {
-            return Err(StoreError::Owned { row, native_id: object.native_id });
+/// Indexes rows under the objects that they are about to import, until they are written again.
+pub(super) fn claim_all(tables: &mut dyn Tables, claims: &[Claim]) -> StoreResult<()> {
+    let mut claimants: BTreeMap<&OwnedObject, Vec<RowId>> = BTreeMap::new();
+    let mut indexed: BTreeMap<&RowId, BTreeSet<OwnedObject>> = BTreeMap::new();
+    for Claim { row, object, elsewhere } in claims {
+        let earlier = claimants.entry(object).or_default();
+        for owner in tables.owners(object)?.iter().chain(&*earlier) {
+            if owner != row && !elsewhere.contains(owner) && has_or_takes(tables, owner, object)? {
+                return Err(StoreError::Owned { row: row.clone(), native_id: object.native_id.clone() });
+            }
         }
+        earlier.push(row.clone());
+        indexed.entry(row).or_default().extend(tables.objects_of(row)?.into_iter().chain([object.clone()]));
     }
-    let mut objects = tables.objects_of(&row)?;
-    if let Err(place) = objects.binary_search(&object) {
-        objects.insert(place, object);
-        tables.set_objects(&row, &objects)?;
-    }
-    Ok(())
+    indexed.into_iter().try_for_each(|(row, objects)| tables.set_objects(row, &Vec::from_iter(objects)))
 }
 
 /// Fails if a row outside the operation's locks refers to a row whose deletion begins. Within those locks, the plan's
@@ -149,8 +173,11 @@ fn sorted(references: &[RowId]) -> Vec<RowId> {
 ///
 /// The revision does not rise: an observation is no change of the ledger, and must not make a plan outdated.
 pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrite>) -> StoreResult<usize> {
+    tables.rehearse(&mut |tables| observations.iter().try_for_each(|seen| tables.row(&seen.row).map(drop)));
+    let mut leases = tables.held_leases()?;
     let now = tables.now()?;
-    let mut written = 0;
+    leases.retain(|lease| lease.is_running(now));
+    let mut changed = Vec::new();
     for seen in observations {
         let mut row = match tables.row(&seen.row) {
             Ok(Some(row)) => row,
@@ -158,7 +185,7 @@ pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrit
             Ok(None) | Err(StoreError::Unreadable { .. }) => continue,
             Err(error) => return Err(error),
         };
-        let leased = tables.lease(&row.stack)?.is_some_and(|lease| lease.is_running(now));
+        let leased = leases.iter().any(|lease| lease.stack == row.stack);
         let Some(object) = row.current.as_mut().filter(|object| object.native_id == seen.native_id) else {
             continue;
         };
@@ -167,8 +194,11 @@ pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrit
         }
         object.drifted_since = seen.drifted.then(|| object.drifted_since.unwrap_or(seen.at));
         object.observed = Some((seen.properties, seen.at));
-        tables.update_row(&row, RowPlacement::Kept)?;
-        written += 1;
+        changed.push(row);
     }
-    Ok(written)
+    let mut update = |tables: &mut dyn Tables| {
+        changed.iter().try_for_each(|row| tables.update_row(row, RowPlacement::Kept))
+    };
+    tables.rehearse(&mut update);
+    update(tables).map(|()| changed.len())
 }

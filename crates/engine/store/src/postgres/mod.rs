@@ -13,6 +13,7 @@ use connection::{PostgresConnection, Role};
 use formwork_libpq::{ClientDefaults, Settings};
 use formwork_store_core::backend::StoreResult;
 use std::error::Error;
+use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 use tokio::sync::oneshot;
@@ -101,16 +102,20 @@ pub(crate) fn connect_one(url: &str, writes: bool) -> StoreResult<Box<dyn Connec
     Ok(Box::new(connection))
 }
 
-/// Opens the writing connection, creates or checks the schema, and opens the reading connections.
+/// Opens all connections at the same time, and creates or checks the schema.
 fn connect(settings: &Arc<Settings>, readers: usize) -> StoreResult<PostgresStore> {
-    let mut writer = PostgresConnection::open(settings, Role::Writer)?;
-    writer.control(Control::Begin)?;
-    ensure_schema(&mut writer)?;
-    create_or_check(&mut writer, DIALECT)?;
-    writer.control(Control::Commit)?;
-    let reading =
-        (0..readers).map(|_| PostgresConnection::open(settings, Role::Reader)).collect::<StoreResult<_>>()?;
-    PostgresStore::over(writer, reading)
+    let (writer, reading) = thread::scope(|scope| {
+        let open_reader = |_| scope.spawn(|| PostgresConnection::open(settings, Role::Reader));
+        let opening: Vec<_> = (0..readers).map(open_reader).collect();
+        let writer = PostgresConnection::open(settings, Role::Writer);
+        let reading =
+            opening.into_iter().map(|open| open.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        (writer, reading.collect::<StoreResult<_>>())
+    });
+    PostgresStore::over(writer?, reading?, |writer| {
+        ensure_schema(writer)?;
+        create_or_check(writer, DIALECT)
+    })
 }
 
 /// Creates the schema if it is missing, and fails if the role may not use or create it. `CREATE SCHEMA IF NOT EXISTS`
@@ -123,7 +128,7 @@ fn ensure_schema(writer: &mut PostgresConnection) -> StoreResult<()> {
     })?;
     match privileges {
         (Some(1), _) => Ok(()),
-        (None, Some(1)) => writer.execute("CREATE SCHEMA formwork", &[]).map(drop),
+        (None, Some(1)) => writer.execute("CREATE SCHEMA formwork", &[]),
         (Some(_), _) => Err(fault("opening its schema", NoSchema::Foreign)),
         (None, _) => Err(fault("creating its schema", NoSchema::Missing)),
     }

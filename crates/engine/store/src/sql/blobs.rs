@@ -30,6 +30,11 @@ pub(super) const OF_TARGET: &str = r#""type_name":"target""#;
 /// The members with which those properties may begin. All later members are private too.
 const FIRST_PRIVATE: [&str; 5] = [r#""sent""#, r#""inputs""#, r#""before""#, r#""after""#, r#""patch""#];
 
+const CHUNK: &str = "SELECT body FROM blobs WHERE id = $1";
+/// An encrypted part, or a large string unless it is longer than a limit.
+const VALUE: &str = "SELECT CASE WHEN CAST(octet_length(body) AS BIGINT) <= $1 OR substr(body, 1, 1) = 'v' \
+                     THEN body END FROM blobs WHERE id = $2";
+
 /// The tables whose column `body` may be packed.
 pub(super) const PACKED: [&str; 5] = ["rows", "plans", "journal", "events", "history"];
 
@@ -226,10 +231,12 @@ impl SqlTables<'_> {
                 header.name = serde_json::Value::from(operation).to_string();
                 let rewritten;
                 (rewritten, header.first) = relative(&std::mem::take(&mut text), &header.name);
-                header.chunks = chunks(&rewritten)
-                    .into_iter()
-                    .map(|chunk| self.put_chunk(chunk))
-                    .collect::<StoreResult<_>>()?;
+                let chunks = chunks(&rewritten);
+                self.rehearse_sql(|tables| {
+                    chunks.iter().try_for_each(|chunk| tables.find_blob(&hash('c', chunk)).map(drop))
+                });
+                header.chunks =
+                    chunks.into_iter().map(|chunk| self.put_chunk(chunk)).collect::<StoreResult<_>>()?;
             }
             Sharing::Private if has_key => {
                 header.private = vec![self.cipher.encrypt(&text)];
@@ -267,6 +274,20 @@ impl SqlTables<'_> {
         Ok(blob.map(|blob| format!("@{blob}")))
     }
 
+    /// Lets a distant database fetch the blobs of stored records in one round trip.
+    pub(super) fn expect_blobs<'b>(&mut self, mut bodies: impl Iterator<Item = &'b str>, longest: usize) {
+        self.rehearse_sql(|tables| {
+            for (header, _) in bodies.by_ref().filter_map(split) {
+                for chunk in header.chunks {
+                    drop(tables.one(CHUNK, params![chunk], |_| Ok(())));
+                }
+                for value in header.values {
+                    drop(tables.one(VALUE, params![longest, value], |_| Ok(())));
+                }
+            }
+        });
+    }
+
     /// A record from its stored form, packed or not.
     pub(super) fn unpack<T: DeserializeOwned>(&mut self, kind: &str, id: &str, body: &str) -> StoreResult<T> {
         if is_packed(body) { decode(kind, id, &self.expand(kind, id, body)?) } else { decode(kind, id, body) }
@@ -291,10 +312,11 @@ impl SqlTables<'_> {
         };
         let (header, text) = split(body).ok_or_else(damaged)?;
         let mut text = text.to_owned();
+        self.expect_blobs(std::iter::once(body), longest);
         // Reassemble the text from its chunks, and then put the large strings back.
         if !header.chunks.is_empty() {
             for chunk in &header.chunks {
-                let inflated = self.one("SELECT body FROM blobs WHERE id = $1", params![*chunk], |row| {
+                let inflated = self.one(CHUNK, params![*chunk], |row| {
                     let deflated = BASE64_STANDARD.decode(row.text(0)?).map_err(|_| damaged())?;
                     DeflateDecoder::new(deflated.as_slice()).read_to_string(&mut text).map_err(|_| damaged())
                 })?;
@@ -318,9 +340,7 @@ impl SqlTables<'_> {
                 continue;
             };
             let blob: u64 = blob.parse().map_err(|_| damaged())?;
-            let sql = "SELECT CASE WHEN CAST(octet_length(body) AS BIGINT) <= $1 OR substr(body, 1, 1) = 'v' \
-                       THEN body END FROM blobs WHERE id = $2";
-            let found = self.one(sql, params![longest, blob], |row| {
+            let found = self.one(VALUE, params![longest, blob], |row| {
                 whole.push_str(&cipher.decrypt(kind, id, row.maybe_text(0)?.unwrap_or("\"\""))?);
                 Ok(())
             })?;
@@ -351,13 +371,21 @@ impl SqlTables<'_> {
     }
 
     fn find_blob(&mut self, hash: &str) -> StoreResult<Option<u64>> {
+        if let Some(new) = self.new_blobs.get(hash) {
+            return Ok(Some(*new));
+        }
         self.one("SELECT id FROM blobs WHERE hash = $1", params![hash], |row| row.number(0))
     }
 
     fn insert_blob(&mut self, hash: &str, body: &str) -> StoreResult<u64> {
-        let next = self.one("SELECT COALESCE(MAX(id), 0) + 1 FROM blobs", &[], |row| row.number(0))?;
-        let id = next.unwrap_or_default();
-        self.execute("INSERT INTO blobs (id, hash, body) VALUES ($1, $2, $3)", params![id, hash, body])?;
+        let id = 1 + match self.last_blob {
+            Some(last) => last,
+            None => self.one("SELECT MAX(id) FROM blobs", &[], |row| row.number(0))?.unwrap_or_default(),
+        };
+        // The job remembers its blobs, so the rehearsed searches for the others stay valid.
+        self.tx.execute("INSERT INTO blobs (id, hash, body) VALUES ($1, $2, $3)", params![id, hash, body])?;
+        self.new_blobs.insert(hash.to_owned(), id);
+        self.last_blob = Some(id);
         Ok(id)
     }
 }

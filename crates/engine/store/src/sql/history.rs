@@ -74,7 +74,9 @@ impl SqlTables<'_> {
     pub(super) fn read_journal(&mut self, id: &str) -> StoreResult<Vec<JournalEntry>> {
         let sql = "SELECT body FROM journal WHERE operation = $1 ORDER BY sequence";
         let mut entries = Vec::new();
-        for body in self.all(sql, params![id], |row| Ok(row.text(0)?.to_owned()))? {
+        let bodies = self.all(sql, params![id], |row| Ok(row.text(0)?.to_owned()))?;
+        self.expect_blobs(bodies.iter().map(String::as_str), usize::MAX);
+        for body in bodies {
             entries.extend(self.unpack_run("journal of", id, &body)?);
         }
         Ok(entries)
@@ -134,6 +136,7 @@ impl SqlTables<'_> {
             params![id, after, limit],
             |row| Ok((row.number(0)?, row.text(1)?.to_owned())),
         )?;
+        self.expect_blobs(records.iter().map(|(_, body)| body.as_str()), usize::MAX);
         let mut events = Vec::new();
         for (last, body) in records {
             let wanted = limit - events.len();

@@ -128,15 +128,14 @@ impl IndexTables for SqlTables<'_> {
 
     fn remove_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()> {
         let key = params![stack.as_str(), at.target.as_str(), at.type_name.as_str()];
-        let lowered = self.execute(
-            "UPDATE stack_targets SET resources = resources - 1 \
-             WHERE stack = $1 AND target = $2 AND type = $3 AND resources > 1",
+        self.execute(
+            "DELETE FROM stack_targets WHERE stack = $1 AND target = $2 AND type = $3 AND resources <= 1",
             key,
         )?;
-        if lowered == 0 {
-            self.execute("DELETE FROM stack_targets WHERE stack = $1 AND target = $2 AND type = $3", key)?;
-        }
-        Ok(())
+        self.execute(
+            "UPDATE stack_targets SET resources = resources - 1 WHERE stack = $1 AND target = $2 AND type = $3",
+            key,
+        )
     }
 
     fn target_uses(&mut self, project: &ProjectId, filter: &UseFilter) -> StoreResult<Vec<TargetUse>> {
@@ -194,7 +193,7 @@ impl IndexTables for SqlTables<'_> {
             format!("{WANTED} SELECT r.id, r.body FROM wanted w CROSS JOIN rows r WHERE r.stack = w.value");
         let texts = self
             .for_values(&sql, &stacks, &[], |row| Ok((row.text(0)?.to_owned(), row.text(1)?.to_owned())))?;
-        texts.into_iter().map(|(id, body)| self.unpack("row", &id, &body)).collect()
+        self.unpack_rows(&texts)
     }
 
     fn newest_operations(

@@ -55,6 +55,22 @@ fn head(found: &dyn SqlRow) -> StoreResult<RowHead> {
 }
 
 impl SqlTables<'_> {
+    /// Rows from their ids and stored texts, in their order.
+    pub(super) fn unpack_rows(&mut self, texts: &[(String, String)]) -> StoreResult<Vec<Row>> {
+        if !texts.iter().any(|(_, body)| is_packed(body)) {
+            return decode_rows(texts);
+        }
+        self.expect_blobs(texts.iter().map(|(_, body)| body.as_str()), usize::MAX);
+        let mut rows = Vec::with_capacity(texts.len());
+        for run in texts.chunk_by(|(_, first), (_, second)| !is_packed(first) && !is_packed(second)) {
+            match run {
+                [(id, body)] => rows.push(self.unpack("row", id, body)?),
+                plain => rows.extend(decode_rows(plain)?),
+            }
+        }
+        Ok(rows)
+    }
+
     /// Runs an `INSERT` or `UPDATE` that takes all of a row's columns, with the id last.
     fn put_row(&mut self, sql: &str, row: &Row) -> StoreResult<()> {
         let id = row.id.as_str();
@@ -90,17 +106,7 @@ impl RowTables for SqlTables<'_> {
             params![stack.as_str()],
             stored,
         )?;
-        if !texts.iter().any(|(_, body)| is_packed(body)) {
-            return decode_rows(&texts);
-        }
-        let mut rows = Vec::with_capacity(texts.len());
-        for run in texts.chunk_by(|(_, first), (_, second)| !is_packed(first) && !is_packed(second)) {
-            match run {
-                [(id, body)] => rows.push(self.unpack("row", id, body)?),
-                plain => rows.extend(decode_rows(plain)?),
-            }
-        }
-        Ok(rows)
+        self.unpack_rows(&texts)
     }
 
     fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>> {
@@ -255,13 +261,12 @@ impl RowTables for SqlTables<'_> {
                 "INSERT INTO row_slots (row_id, slot, sealed) VALUES ($1, $2, $3) \
                  ON CONFLICT (row_id, slot) DO UPDATE SET sealed = excluded.sealed",
                 params![row.as_str(), slot.as_str(), sealed.as_str()],
-            )?,
+            ),
             None => self.execute(
                 "DELETE FROM row_slots WHERE row_id = $1 AND slot = $2",
                 params![row.as_str(), slot.as_str()],
-            )?,
-        };
-        Ok(())
+            ),
+        }
     }
 }
 

@@ -19,13 +19,14 @@ mod worker;
 pub use store::SqlStore;
 
 pub(crate) use schema::{Dialect, create_or_check};
-pub(crate) use worker::{Connection, Control};
+pub(crate) use worker::{Connection, Control, LONG_LOCK_MILLIS};
 
 use crate::StoreError;
 use encryption::Cipher;
 use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
 use formwork_store_core::backend::StoreResult;
 use serde::{Serialize, de::DeserializeOwned};
+use std::collections::HashMap;
 
 /// A parameter of a statement.
 #[derive(Clone, Copy, Debug)]
@@ -113,8 +114,8 @@ impl dyn SqlRow + '_ {
 
 /// Statements within one transaction.
 pub(crate) trait SqlTx {
-    /// Runs a statement without a result, and returns the number of rows that it changed.
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64>;
+    /// Runs a statement without a result. Its error may only show at a later query, or at the commit.
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<()>;
 
     /// Runs a query and passes its rows.
     fn query(
@@ -126,6 +127,12 @@ pub(crate) trait SqlTx {
 
     /// The clock that leases run by.
     fn now(&mut self) -> StoreResult<Timestamp>;
+
+    /// Implements [`rehearse`](formwork_store_core::backend::LeaseTables::rehearse).
+    fn rehearse(&mut self, _steps: &mut dyn FnMut(&mut dyn SqlTx)) {}
+
+    /// Drops the answers that were fetched for rehearsals, if they come from the table that a statement writes.
+    fn forget_rehearsed(&mut self, _write: &str) {}
 }
 
 /// The tables, in SQL.
@@ -136,15 +143,37 @@ pub(crate) struct SqlTables<'a> {
     /// The last event that the job stored.
     last_event: Option<u64>,
     cipher: Cipher,
+    /// The blobs that the job stored, by hash, and the last of them.
+    new_blobs: HashMap<String, u64>,
+    last_blob: Option<u64>,
+    /// The action of a write job, until it is known that the store still belongs to the cipher's key.
+    unchecked_write: Option<&'static str>,
 }
 
 impl<'a> SqlTables<'a> {
     pub(crate) fn new(tx: &'a mut dyn SqlTx) -> Self {
-        Self { tx, now: None, last_event: None, cipher: Cipher::default() }
+        Self {
+            tx,
+            now: None,
+            last_event: None,
+            new_blobs: HashMap::new(),
+            last_blob: None,
+            unchecked_write: None,
+            cipher: Cipher::default(),
+        }
     }
 
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<()> {
+        self.require_key()?;
+        self.tx.forget_rehearsed(sql);
         self.tx.execute(sql, params)
+    }
+
+    /// Rehearses steps on tables of their own, so that the job remembers nothing of them.
+    fn rehearse_sql<T>(&mut self, mut steps: impl FnMut(&mut SqlTables<'_>) -> T) {
+        self.tx.rehearse(&mut |tx| {
+            drop(steps(&mut SqlTables { cipher: self.cipher.clone(), ..SqlTables::new(tx) }));
+        });
     }
 
     /// Runs a query, and converts each row of the result with `read`.

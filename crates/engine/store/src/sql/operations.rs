@@ -10,7 +10,7 @@ use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
     StackId, Timestamp,
 };
-use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, StoreResult};
+use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Rehearsal, StoreResult};
 use std::sync::Arc;
 
 /// The most bytes of a string that the outline of a plan keeps.
@@ -38,6 +38,10 @@ impl LeaseTables for SqlTables<'_> {
         let now = self.tx.now()?;
         self.now = Some(now);
         Ok(now)
+    }
+
+    fn rehearse(&mut self, steps: Rehearsal<'_>) {
+        self.rehearse_sql(|tables| steps(tables));
     }
 
     fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>> {
@@ -216,16 +220,13 @@ impl OperationTables for SqlTables<'_> {
 
     fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()> {
         let id = operation.as_str();
-        let number =
-            self.one("SELECT number FROM operations WHERE id = $1", params![id], |row| row.number(0))?;
-        let Some(number) = number else { return Ok(()) };
         for entry in entries {
             let shared = if entry.repeats { Sharing::Whole(id) } else { Sharing::Values };
             let sharing = if entry.is_private { Sharing::Private } else { shared };
             let body = self.pack("history of", id, &entry.body, sharing)?;
             self.execute(
-                "INSERT INTO history (key, number, body) VALUES ($1, $2, $3)",
-                params![entry.key.as_str(), number, &body],
+                "INSERT INTO history (key, number, body) SELECT $1, number, $2 FROM operations WHERE id = $3",
+                params![entry.key.as_str(), &body, id],
             )?;
         }
         Ok(())
@@ -243,6 +244,7 @@ impl OperationTables for SqlTables<'_> {
             params![key.as_str(), before.unwrap_or(u64::MAX), limit],
             |row| Ok((row.text(0)?.to_owned(), record(row), row.number(2)?, row.text(3)?.to_owned())),
         )?;
+        self.expect_blobs(found.iter().map(|(.., body)| body.as_str()), usize::MAX);
         let unpacked = found.into_iter().map(|(id, operation, number, body)| {
             Ok(FoundEntry { number, operation, body: self.unpack("history of", &id, &body)? })
         });

@@ -21,6 +21,9 @@ fn project(column: &str) -> Option<ProjectId> {
 
 pub(super) const OBJECT: &str = "id, type, project, doc, version, created_at, updated_at";
 
+const KEY_OWNER: &str =
+    "SELECT object FROM object_keys WHERE project = $1 AND type = $2 AND key = $3 AND value = $4";
+
 pub(super) fn object(cipher: &Cipher, row: &dyn SqlRow) -> StoreResult<StoredObject> {
     let id = row.text(0)?;
     Ok(StoredObject {
@@ -91,10 +94,10 @@ impl ObjectTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn delete_object(&mut self, id: &str) -> StoreResult<bool> {
+    fn delete_object(&mut self, id: &str) -> StoreResult<()> {
         self.execute("DELETE FROM object_keys WHERE object = $1", params![id])?;
         self.execute("DELETE FROM object_links WHERE from_id = $1", params![id])?;
-        Ok(self.execute("DELETE FROM objects WHERE id = $1", params![id])? > 0)
+        self.execute("DELETE FROM objects WHERE id = $1", params![id])
     }
 
     fn key_owner(
@@ -103,11 +106,20 @@ impl ObjectTables for SqlTables<'_> {
         type_name: &str,
         key: &UniqueKey,
     ) -> StoreResult<Option<String>> {
-        self.one(
-            "SELECT object FROM object_keys WHERE project = $1 AND type = $2 AND key = $3 AND value = $4",
-            params![place(project), type_name, &key.key, &key.value],
-            |row| Ok(row.text(0)?.to_owned()),
-        )
+        self.one(KEY_OWNER, params![place(project), type_name, &key.key, &key.value], |row| {
+            Ok(row.text(0)?.to_owned())
+        })
+    }
+
+    fn find_object(
+        &mut self,
+        project: Option<&ProjectId>,
+        type_name: &str,
+        key: &UniqueKey,
+    ) -> StoreResult<Option<StoredObject>> {
+        let sql = format!("SELECT {OBJECT} FROM objects WHERE id = ({KEY_OWNER})");
+        let cipher = self.cipher.clone();
+        self.one(&sql, params![place(project), type_name, &key.key, &key.value], |row| object(&cipher, row))
     }
 
     fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {

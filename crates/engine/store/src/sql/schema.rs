@@ -175,14 +175,14 @@ impl Stage {
         match self {
             Self::Records => set_meta(tx, "migration", "records"),
             Self::Remains => set_meta(tx, "migration", "remains"),
-            Self::Done => tx.execute("DELETE FROM meta WHERE key = 'migration'", &[]).map(drop),
+            Self::Done => tx.execute("DELETE FROM meta WHERE key = 'migration'", &[]),
         }
     }
 }
 
 fn set_meta(tx: &mut dyn SqlTx, key: &str, value: &str) -> StoreResult<()> {
     let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
-    tx.execute(sql, params![key, value]).map(drop)
+    tx.execute(sql, params![key, value])
 }
 
 /// Creates the tables of a new store, and refuses one that still needs a migration. To be called within a transaction
@@ -191,9 +191,14 @@ pub(crate) fn create_or_check(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResu
     tx.execute(&spelled(META, dialect), &[])?;
     match require_known_format(tx)? {
         0 => migrate_tables(tx, dialect),
-        KNOWN_FORMAT if Stage::read(tx)? == Stage::Done => Ok(()),
+        _ if is_current(tx)? => Ok(()),
         _ => Err(StoreError::Unmigrated),
     }
+}
+
+/// Whether the store has the newest format, and its migration is finished.
+pub(super) fn is_current(tx: &mut dyn SqlTx) -> StoreResult<bool> {
+    Ok((require_known_format(tx)?, Stage::read(tx)?) == (KNOWN_FORMAT, Stage::Done))
 }
 
 /// Brings the tables to the newest format, and notes that their records are still to be converted.

@@ -1,11 +1,12 @@
 //! A store over a SQL database: hands jobs to the threads that own its connections.
 
-use super::worker::{Connection, JobError, JobResult, Readers, Writer};
+use super::schema::is_current;
+use super::worker::{Connection, JobError, JobResult, ReadPass, Readers, Writer};
 use super::{Cipher, Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_core_model::InstanceKey;
 use formwork_store_core::Record as _;
-use formwork_store_core::backend::{Backend, Snapshots, StoreResult, Tables, Write};
+use formwork_store_core::backend::{Backend, ObjectTables as _, Snapshots, StoreResult, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
@@ -36,11 +37,24 @@ pub struct SqlReader {
 }
 
 impl<Database> SqlStore<Database> {
-    /// A store over connections that are ready: its tables are in the newest format.
-    pub(crate) fn over<C: Connection>(mut writer: C, reading: Vec<C>) -> StoreResult<Self> {
-        writer.control(Control::Begin)?;
+    /// A store over its connections. Only if its tables are not in the newest format is the lock taken, under which
+    /// `prepare` creates or refuses them.
+    pub(crate) fn over<C: Connection>(
+        mut writer: C,
+        reading: Vec<C>,
+        prepare: impl FnOnce(&mut C) -> StoreResult<()>,
+    ) -> StoreResult<Self> {
+        writer.control(Control::BeginSnapshot)?;
+        SqlTables::new(&mut writer).rehearse_sql(|tables| (is_current(tables.tx), tables.newest_event()));
+        if !matches!(is_current(&mut writer), Ok(true)) {
+            drop(writer.control(Control::RollBack));
+            writer.control(Control::Begin)?;
+            prepare(&mut writer)?;
+            writer.control(Control::Commit)?;
+            writer.control(Control::BeginSnapshot)?;
+        }
         let newest = SqlTables::new(&mut writer).newest_event()?;
-        writer.control(Control::Commit)?;
+        writer.control(Control::RollBack)?;
         let signal = watch::Sender::new(newest);
         let writer = Writer::start(writer, signal.clone()).map_err(no_thread)?;
         let reader = Arc::new(SqlReader {
@@ -60,18 +74,19 @@ fn no_thread(error: std::io::Error) -> StoreError {
 #[error("the instance key was rotated; restart this process with the new key")]
 struct KeyRotated;
 
-/// Fails if the store belongs to another key than the expected one.
-fn require_key(
-    tables: &mut dyn Tables,
-    expected: Option<&InstanceKey>,
-    doing: &'static str,
-) -> StoreResult<()> {
-    let Some(expected) = expected else { return Ok(()) };
-    let record = InstanceRecord::decode_found(tables.object(InstanceRecord::ID)?)?;
-    if record.is_some_and(|record| record.doc.key_id != expected.id().to_string()) {
-        return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
+impl SqlTables<'_> {
+    /// Fails if the store belongs to another key than that of a write job. The job checks that before its first write or
+    /// at its end, so that the record is fetched together with the job's own reads.
+    pub(super) fn require_key(&mut self) -> StoreResult<()> {
+        let (Some(doing), Some(key)) = (self.unchecked_write, &self.cipher.0) else { return Ok(()) };
+        let expected = key.id().to_string();
+        let record = InstanceRecord::decode_found(self.object(InstanceRecord::ID)?)?;
+        if record.is_some_and(|record| record.doc.key_id != expected) {
+            return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
+        }
+        self.unchecked_write = None;
+        Ok(())
     }
-    Ok(())
 }
 
 impl<Database: 'static> Backend for SqlStore<Database> {
@@ -104,13 +119,13 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let done = match tables {
-                Ok(tables) => match require_key(tables, key.as_ref(), doing) {
-                    Ok(()) => {
-                        tables.cipher = Cipher(key);
-                        job(tables)
-                    }
-                    Err(error) => Err(error.into()),
-                },
+                Ok(tables) => {
+                    tables.cipher = Cipher(key);
+                    tables.unchecked_write = Some(doing);
+                    tables.rehearse_sql(|tables| (tables.object(InstanceRecord::ID), tables.tx.now()));
+                    let done = job(tables);
+                    tables.require_key().map_err(E::from).and(done)
+                }
                 Err(lost) => Err(lost.while_(doing).into()),
             };
             let keep = done.is_ok();
@@ -134,20 +149,21 @@ impl<Database: 'static> Backend for SqlStore<Database> {
 impl Snapshots for SqlReader {
     async fn read<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
+        job: impl Fn(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         const DOING: &str = "reading";
         let key = self.key.get().cloned();
         let (answer, answered) = oneshot::channel();
-        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
-            let read = match tables {
-                Ok(tables) => {
-                    tables.cipher = Cipher(key);
+        let mut answer = Some(answer);
+        let job = Box::new(move |pass: ReadPass<'_, '_>| match pass {
+            ReadPass::Rehearsal(tables) => tables.rehearse_sql(|tables| job(tables)),
+            ReadPass::Real(tables) => {
+                let read = tables.map_err(|lost| lost.while_(DOING)).and_then(|tables| {
+                    tables.cipher = Cipher(key.clone());
                     job(tables)
-                }
-                Err(lost) => Err(lost.while_(DOING)),
-            };
-            drop(answer.send(read));
+                });
+                drop(answer.take().map(|answer| answer.send(read)));
+            }
         });
         self.readers.send(job).await.map_err(|lost| lost.while_(DOING))?;
         answered.await.map_err(|_| JobError::Closed.while_(DOING))?

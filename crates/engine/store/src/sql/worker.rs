@@ -26,6 +26,9 @@ const POLL_INTERVAL: Duration = Duration::from_micros(20);
 /// How many jobs may wait for the writer; beyond that, callers wait to hand theirs over.
 const QUEUE_CAPACITY: usize = 1024;
 
+/// From how many milliseconds on the time under the lock is added to the leases.
+pub(crate) const LONG_LOCK_MILLIS: u128 = 2_000;
+
 /// A statement that steers the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Control {
@@ -33,6 +36,8 @@ pub(crate) enum Control {
     Begin,
     /// Begins a transaction that only reads, takes no lock, and may be idle for any time.
     BeginSnapshot,
+    /// Waits for the outcome of the statements so far.
+    Settle,
     /// Makes everything durable.
     Commit,
     /// Rolls back the transaction.
@@ -48,6 +53,12 @@ pub(crate) enum Control {
 /// A connection to a database, owned by one thread.
 pub(crate) trait Connection: SqlTx + Send + 'static {
     fn control(&mut self, control: Control) -> StoreResult<()>;
+
+    /// Whether each answer costs a round trip, so that waiting reads are best run together.
+    fn is_distant(&self) -> bool;
+
+    /// An SQL expression for the time that this transaction has held the lock; `None` if that is known to be short.
+    fn millis_locked(&self) -> Option<String>;
 
     /// Connects again if the connection was lost; there is no transaction then.
     fn revive(&mut self) -> StoreResult<()>;
@@ -89,8 +100,14 @@ pub(super) struct JobResult {
 /// A job of the writer. It is passed an error in place of the tables if it can't run.
 pub(super) type WriteJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) -> JobResult + Send>;
 
-/// A job of a reader.
-pub(super) type ReadJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) + Send>;
+/// A job of a reader. It is called once for each pass.
+pub(super) type ReadJob = Box<dyn FnMut(ReadPass<'_, '_>) + Send>;
+
+pub(super) enum ReadPass<'a, 'tx> {
+    Rehearsal(&'a mut SqlTables<'tx>),
+    /// The job is passed an error in place of the tables if it can't run.
+    Real(Result<&'a mut SqlTables<'tx>, JobError>),
+}
 
 /// The thread that writes. Ends when it is dropped, after what it was given is done.
 pub(super) struct Writer {
@@ -151,36 +168,35 @@ fn write_group(
     expected: usize,
     signal: &watch::Sender<u64>,
 ) -> usize {
-    if let Err(error) = connection.revive().and_then(|()| connection.control(Control::Begin)) {
+    if let Err(error) = begin(connection) {
         // Roll back a transaction that may have begun, so that the next group starts afresh.
         drop(connection.control(Control::RollBack));
-        let lost = JobError::Group(Arc::new(error));
-        (first(Err(lost.clone())).notify)(Err(lost));
+        (first(Err(error.clone())).notify)(Err(error));
         return 1;
     }
-    let mut told = Vec::new();
-    let mut last_event = None;
-    let mut next = Some(first);
-    let mut size = 0;
+    // Most groups are one unit, which stands or falls with the transaction: it needs no savepoint, the pages it
+    // changes need not be kept as they were, and its writes can travel with the commit.
+    let (ran, mut last_event) = run(connection, first);
+    let is_alone = expected == 1 && queue.is_empty();
+    let Some(notify) = kept(connection, ran, (!is_alone).then_some(Control::Settle)) else {
+        drop(connection.control(Control::RollBack));
+        return 1;
+    };
+    let mut told = vec![notify];
+    let mut size = 1;
     let mut patience = GROUP_WAIT;
     let outcome = loop {
-        let Some(job) = next else { break connection.control(Control::Commit) };
-        // Most groups are one unit, which stands or falls with the transaction: it needs no
-        // savepoint, and the pages it changes need not be kept as they were.
-        let ran = match size {
-            0 => run_first(connection, job, &mut told),
-            _ => run_unit(connection, job, &mut told),
+        let next = match size {
+            _ if is_alone || size >= MAX_GROUP_SIZE => None,
+            _ if size >= expected => queue.try_recv().ok(),
+            _ => receive_within(queue, &mut patience),
         };
-        match ran {
+        let Some(job) = next else { break commit(connection) };
+        match run_unit(connection, job, &mut told) {
             Ok(event) => last_event = event.or(last_event),
             Err(error) => break Err(error),
         }
         size += 1;
-        next = match size {
-            MAX_GROUP_SIZE.. => None,
-            _ if size >= expected => queue.try_recv().ok(),
-            _ => receive_within(queue, &mut patience),
-        };
     };
     let outcome = outcome.map_err(|error| {
         drop(connection.control(Control::RollBack));
@@ -193,6 +209,24 @@ fn write_group(
         notify(outcome.clone());
     }
     size
+}
+
+fn begin(connection: &mut impl Connection) -> Result<(), JobError> {
+    let begun = connection.revive().and_then(|()| connection.control(Control::Begin));
+    begun.map_err(|error| JobError::Group(Arc::new(error)))
+}
+
+/// Commits a group. No lease can be renewed while it holds the lock, so a long time under the lock does not count
+/// against any. A lease that had expired before stays expired.
+fn commit(connection: &mut impl Connection) -> StoreResult<()> {
+    if let Some(millis) = connection.millis_locked() {
+        let sql = format!(
+            "UPDATE leases SET expires_at = expires_at + {millis} \
+             WHERE operation IS NOT NULL AND {millis} > {LONG_LOCK_MILLIS}"
+        );
+        connection.execute(&sql, &[])?;
+    }
+    connection.control(Control::Commit)
 }
 
 /// Publishes the number of the newest event, unless a higher one is published already.
@@ -220,23 +254,6 @@ fn receive_within(queue: &mut mpsc::Receiver<WriteJob>, patience: &mut Duration)
 
 type Notify = Box<dyn FnOnce(Result<(), JobError>) + Send>;
 
-/// Runs the first job of a transaction, which begins afresh if the job is not to be kept. An error
-/// here is one of the whole transaction.
-fn run_first(
-    connection: &mut impl Connection,
-    job: WriteJob,
-    told: &mut Vec<Notify>,
-) -> StoreResult<Option<u64>> {
-    let (ran, last_event) = run(connection, job);
-    if let Some(notify) = kept(connection, ran) {
-        told.push(notify);
-        return Ok(last_event);
-    }
-    connection.control(Control::RollBack)?;
-    connection.control(Control::Begin)?;
-    Ok(None)
-}
-
 /// Runs one job under a savepoint. An error here is one of the whole transaction.
 fn run_unit(
     connection: &mut impl Connection,
@@ -249,9 +266,8 @@ fn run_unit(
         return Err(lost.while_("beginning a unit"));
     }
     let (ran, last_event) = run(connection, job);
-    if let Some(notify) = kept(connection, ran) {
+    if let Some(notify) = kept(connection, ran, Some(Control::Release)) {
         told.push(notify);
-        connection.control(Control::Release)?;
         return Ok(last_event);
     }
     connection.control(Control::RollBackTo)?;
@@ -266,17 +282,19 @@ fn run(connection: &mut impl Connection, job: WriteJob) -> (JobResult, Option<u6
     (ran, tables.last_event())
 }
 
-/// Returns the job's callback if its changes are to be committed. Otherwise it notifies the caller at once.
-fn kept(connection: &impl Connection, ran: JobResult) -> Option<Notify> {
+/// Returns the job's callback if its changes are to be committed, and `end` has succeeded. Otherwise it notifies the
+/// caller at once.
+fn kept(connection: &mut impl Connection, ran: JobResult, end: Option<Control>) -> Option<Notify> {
     let JobResult { keep, notify } = ran;
-    if keep && !connection.has_failed_statement() {
-        return Some(notify);
-    }
-    if keep {
-        notify(Err(JobError::Spoiled));
-    } else {
+    if !keep {
         // Its own error stands, whatever becomes of the others.
         notify(Ok(()));
+    } else if connection.has_failed_statement() {
+        notify(Err(JobError::Spoiled));
+    } else if let Some(Err(error)) = end.map(|end| connection.control(end)) {
+        notify(Err(JobError::Group(Arc::new(error))));
+    } else {
+        return Some(notify);
     }
     None
 }
@@ -313,17 +331,34 @@ impl Drop for Readers {
     }
 }
 
-/// A reader's loop: runs each job in a transaction of its own, until the queue is closed.
+/// A reader's loop, until the queue is closed.
 fn read_all(mut connection: impl Connection, queue: &Mutex<mpsc::Receiver<ReadJob>>) {
-    loop {
-        // One thread waits at the queue, the others for their turn to wait.
-        let next = queue.lock().blocking_recv();
-        let Some(job) = next else { return };
-        match connection.revive().and_then(|()| connection.control(Control::Begin)) {
-            Ok(()) => job(Ok(&mut SqlTables::new(&mut connection))),
-            Err(error) => job(Err(JobError::Group(Arc::new(error)))),
-        }
-        // Nothing was changed, so there is nothing that could be lost.
-        drop(connection.control(Control::RollBack));
+    let most = if connection.is_distant() { QUEUE_CAPACITY } else { 1 };
+    let mut jobs = Vec::new();
+    // One thread waits at the queue, the others for their turn to wait.
+    while queue.lock().blocking_recv_many(&mut jobs, most) > 0 {
+        read_group(&mut connection, std::mem::take(&mut jobs));
     }
+}
+
+/// Runs jobs in one transaction, so that their first reads share a round trip.
+fn read_group(connection: &mut impl Connection, mut jobs: Vec<ReadJob>) {
+    let mut begun = begin(connection);
+    for job in &mut jobs {
+        job(ReadPass::Rehearsal(&mut SqlTables::new(connection)));
+    }
+    if jobs.len() > 1 {
+        drop(connection.control(Control::Settle));
+    }
+    for mut job in jobs {
+        // The failure may be that of another job.
+        if connection.has_failed_statement() {
+            drop(connection.control(Control::RollBack));
+            begun = begin(connection);
+        }
+        let mut tables = SqlTables::new(connection);
+        job(ReadPass::Real(begun.clone().map(|()| &mut tables)));
+    }
+    // Nothing was changed, so there is nothing that could be lost.
+    drop(connection.control(Control::RollBack));
 }

@@ -68,6 +68,7 @@ pub(super) fn conceal_past(
     for blob in unused {
         tables.execute("DELETE FROM blobs WHERE id = $1", params![blob])?;
     }
+    tables.new_blobs.clear();
     Ok(())
 }
 
@@ -102,7 +103,7 @@ fn rewrite(
     let wanted = places(2, table.key.len());
     let sql = format!("UPDATE {name} SET {} = $1 WHERE ({}) = ({wanted})", column.name, table.key_list());
     let key = table.key.iter().map(|at| param(&record[*at]));
-    tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>()).map(drop)
+    tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())
 }
 
 #[cfg(test)]

@@ -150,9 +150,7 @@ impl Table {
         let name = &self.name;
         let columns = self.column_names().join(", ");
         let params: Vec<_> = records.iter().flatten().map(param).collect();
-        tables
-            .execute(&format!("INSERT INTO {name} ({columns}) VALUES {}", rows.join(", ")), &params)
-            .map(drop)
+        tables.execute(&format!("INSERT INTO {name} ({columns}) VALUES {}", rows.join(", ")), &params)
     }
 }
 

@@ -133,7 +133,7 @@ impl Ledger {
             } else {
                 self.taking_turns(|tables| {
                     let (following, ids) = tables.prunable_objects(rules, type_name, before, after)?;
-                    ids.iter().try_for_each(|id| tables.delete_object(id).map(drop))?;
+                    ids.iter().try_for_each(|id| tables.delete_object(id))?;
                     Ok((following, ids))
                 })?
             };
@@ -204,7 +204,7 @@ impl SqlTables<'_> {
     fn prune_input_files(&mut self, before: Timestamp) -> StoreResult<usize> {
         let mut delete = |sql: String| -> StoreResult<usize> {
             let ids = self.all(&sql, params![before], |row| Ok(row.text(0)?.to_owned()))?;
-            ids.iter().try_for_each(|id| self.delete_object(id).map(drop))?;
+            ids.iter().try_for_each(|id| self.delete_object(id))?;
             Ok(ids.len())
         };
         delete(format!("SELECT v.id FROM objects v WHERE {}", is_of_gone_row()))?;
@@ -275,8 +275,8 @@ impl SqlTables<'_> {
     /// column.
     fn prune_table(&mut self, table: &str, key: &str, time: &str, before: Timestamp) -> StoreResult<usize> {
         let sql = format!(
-            "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2)"
+            "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2) RETURNING 1"
         );
-        Ok(usize::try_from(self.execute(&sql, params![before, RECORDS])?).unwrap_or(usize::MAX))
+        Ok(self.all(&sql, params![before, RECORDS], |_| Ok(()))?.len())
     }
 }

@@ -56,9 +56,7 @@ impl Ledger {
         for batch in retired.chunks(BATCH) {
             self.taking_turns(|tables| {
                 batch.iter().try_for_each(|(id, hash)| {
-                    tables
-                        .execute("DELETE FROM blobs WHERE id = $1 AND hash = $2", params![*id, hash])
-                        .map(drop)
+                    tables.execute("DELETE FROM blobs WHERE id = $1 AND hash = $2", params![*id, hash])
                 })
             })?;
         }
