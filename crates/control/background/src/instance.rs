@@ -12,10 +12,8 @@ use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
-use formwork_store_core::{
-    DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
-};
-use futures_util::future::BoxFuture;
+use formwork_store_core::{DomainTx, InstanceRecord, Reader, Record as _, Store, UnreadableRecord};
+use futures_util::future::{BoxFuture, join};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +37,7 @@ impl Instance {
     /// The store fails.
     pub fn probe_store(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
         Box::pin(async move {
-            Ok(key_of_store(&*self.services.reader).await?.is_none_or(|id| id == self.services.key.id()))
+            Ok(load(&*self.services.reader).await?.is_none_or(|(id, _)| id == self.services.key.id()))
         })
     }
 
@@ -54,7 +52,7 @@ impl Instance {
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             // A server that outlived a rotation of the key could not decrypt what it takes over.
-            claim(&*self.store, &self.services.key).await?;
+            claim(&*self.store, self.services.key.clone()).await?;
             let handles = self.services.runs.recover(is_dead).await?;
             self.restorer.attend_all().await?;
             Ok(handles.iter().map(|handle| handle.id().clone()).collect())
@@ -87,7 +85,8 @@ impl Instance {
     pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<InterruptedOperation>, ControlError>> {
         Box::pin(async move {
             let mut interrupted = Vec::new();
-            for open in self.services.runs.interrupted().await? {
+            let (open, abandoned) = join(self.services.runs.interrupted(), self.restorer.abandoned()).await;
+            for open in open? {
                 match open.record {
                     Ok(record) => {
                         interrupted.push(InterruptedOperation::load(&*self.services.reader, record).await?);
@@ -97,7 +96,7 @@ impl Instance {
                     }
                 }
             }
-            for apply in self.restorer.abandoned().await? {
+            for apply in abandoned? {
                 interrupted.push(InterruptedOperation::load(&*self.services.reader, apply).await?);
             }
             Ok(interrupted)
@@ -209,53 +208,51 @@ impl Instance {
     }
 }
 
-/// The id of the key that a store belongs to; `None` for an unused store.
+/// The key that `find` gives for the id that the store records, with the material inherited from the keys that it
+/// replaced. Without that, the key can neither decrypt data stored before a rotation nor produce the same digests.
 ///
 /// # Errors
-/// The store fails.
-pub fn key_of_store(reader: &dyn Reader) -> BoxFuture<'_, Result<Option<KeyId>, ControlError>> {
-    Box::pin(async move { Ok(reader.object(ID).await?.as_ref().map(key_id_in).transpose()?) })
-}
-
-/// Adds to a store's key the material inherited from the keys that it replaced. Without that, the key can neither
-/// decrypt data stored before a rotation nor produce the same digests.
-///
-/// # Errors
-/// `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; store failures.
-pub fn with_inheritance(
-    reader: &dyn Reader,
-    key: InstanceKey,
-) -> BoxFuture<'_, Result<InstanceKey, ControlError>> {
+/// That of `find`; `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; store failures.
+pub fn find_key<'a, E: From<ControlError>>(
+    reader: &'a dyn Reader,
+    find: impl FnOnce(Option<KeyId>) -> Result<InstanceKey, E> + Send + 'a,
+) -> BoxFuture<'a, Result<InstanceKey, E>> {
     Box::pin(async move {
-        let record = InstanceRecord::load(reader, ID).await?;
-        let Some(inheritance) = record.and_then(|record| record.doc.inheritance) else { return Ok(key) };
-        key.inherit(&inheritance).map_err(|_| {
-            let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
-            ControlError::new(ErrorCode::SecretNotDecryptable, message)
-        })
+        let (id, record) = load(reader).await?.unzip();
+        Ok(inherit(find(id)?, record)?)
     })
 }
 
-/// Records `key` as the store's key, if the store has none yet.
+fn inherit(key: InstanceKey, record: Option<InstanceRecord>) -> Result<InstanceKey, ControlError> {
+    let Some(inheritance) = record.and_then(|record| record.inheritance) else { return Ok(key) };
+    key.inherit(&inheritance).map_err(|_| {
+        let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
+        ControlError::new(ErrorCode::SecretNotDecryptable, message)
+    })
+}
+
+/// Records `key` as the store's key, if the store has none yet. Returns it with its [inheritance](find_key).
 ///
 /// # Errors
 /// `SECRET_NOT_DECRYPTABLE` if it has another one; store failures.
-pub async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), ControlError> {
+pub async fn claim(store: &dyn Store, key: InstanceKey) -> Result<InstanceKey, ControlError> {
     let id = key.id();
     // Read first: the record nearly always exists, and then startup writes nothing.
-    let known = match key_of_store(&*store.reader()).await? {
-        Some(known) => known,
-        None => first_to_claim(store, id).await?,
-    };
-    if known == id {
-        return Ok(());
+    let mut found = load(&*store.reader()).await?;
+    if found.is_none() {
+        store_first(store, id).await?;
+        found = load(&*store.reader()).await?;
     }
-    let message = format!("The store belongs to the instance key {known}; this process has {id}.");
-    Err(ControlError::new(ErrorCode::SecretNotDecryptable, message))
+    let (known, record) = found.unzip();
+    if let Some(known) = known.filter(|known| *known != id) {
+        let message = format!("The store belongs to the instance key {known}; this process has {id}.");
+        return Err(ControlError::new(ErrorCode::SecretNotDecryptable, message));
+    }
+    inherit(key, record)
 }
 
-/// Stores `id` unless another process has stored its own first. Returns the id that won.
-async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlError> {
+/// Stores `id` unless another process has stored its own first.
+async fn store_first(store: &dyn Store, id: KeyId) -> Result<(), ControlError> {
     let job = Box::new(move |tx: &mut dyn DomainTx| {
         if tx.get(ID)?.is_none() {
             InstanceRecord { key_id: id.to_string(), inheritance: None }.insert(tx, ID, None)?;
@@ -263,11 +260,13 @@ async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlEr
         Ok(Json::Null)
     });
     store.domain(None, None, job).await?;
-    Ok(key_of_store(&*store.reader()).await?.unwrap_or(id))
+    Ok(())
 }
 
-/// The id of the key in the store's instance record.
-fn key_id_in(object: &StoredObject) -> Result<KeyId, UnreadableRecord> {
+/// The store's instance record, with the id of its key; `None` for an unused store.
+async fn load(reader: &dyn Reader) -> Result<Option<(KeyId, InstanceRecord)>, ControlError> {
+    let Some(object) = reader.object(ID).await? else { return Ok(None) };
     let record = InstanceRecord::from_document(ID, &object.doc)?;
-    record.key_id.parse().map_err(|_| UnreadableRecord::at(object, "key_id"))
+    let id = record.key_id.parse().map_err(|_| UnreadableRecord::at(&object, "key_id"))?;
+    Ok(Some((id, record)))
 }

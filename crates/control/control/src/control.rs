@@ -49,7 +49,7 @@ use formwork_services::types::catalog::{OutsideTypes, PluginTypes, ResourceTypes
 use formwork_services::types::generator_type::{self, GeneratorPlugin};
 use formwork_services::types::target_type::TargetPlugin;
 use formwork_store_core::Store;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, try_join};
 use std::sync::Arc;
 
 /// The options of [`Control`].
@@ -171,12 +171,12 @@ impl Control {
             let OutsideTypes { custom, plugins, host, rules } = outside;
             let host = host.map(Arc::new);
             // Refuse a store that belongs to another instance key before anything is read or written.
-            instance::claim(&*store, &key).await?;
-            let reader = store.reader();
-            let key = instance::with_inheritance(&*reader, key).await?;
+            let key = instance::claim(&*store, key).await?;
             store.bind_to_key(&key);
+            let reader = store.reader();
             // The work in a restored backup must be paused before any use case can act on it.
-            pause_restored(&*store, &key).await?;
+            let (_, default_project) =
+                try_join(pause_restored(&*store, &key), default_project(&*store)).await?;
             let platform = Platform::new(store.clone(), key.clone());
             let PluginTypes {
                 catalog: declared,
@@ -226,7 +226,6 @@ impl Control {
                 hooks,
                 options.engine,
             );
-            let default_project = default_project(&*store).await?.id;
             let catalog = TypeCatalog::new(Platform::catalog(), custom, declared, hints, namespaces);
             let services = Arc::new(Services {
                 conventions: &FrontEndConventions,
@@ -247,7 +246,7 @@ impl Control {
                 rules,
                 key,
                 clock,
-                default_project,
+                default_project: default_project.id,
             });
             let pipeline = Arc::new(Pipeline::new(&services, &store, &engine));
             Ok(Arc::new(Self::assemble(&services, &store, &platform, &pipeline)))

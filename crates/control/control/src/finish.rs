@@ -24,6 +24,7 @@ use formwork_services::services::pending_restores::PendingRestores;
 use formwork_store_core::{
     ListQuery, ObjectChange, ObjectWrite, Reader, Record as _, StoreError, StoredRecord,
 };
+use futures_util::future::try_join5;
 use std::sync::Arc;
 
 /// How long a server leaves the interrupted operation of a review open. Its stacks get no drift checks meanwhile.
@@ -75,16 +76,20 @@ impl Hooks for Finisher {
         }
         // The rest concerns the whole operation: its temporary records, its targets and its notifications.
         writes.extend(forget_adopted(ending));
-        writes.extend(
-            formwork_deploy::shared::restore::ending_write(&*self.reader, &self.pending_restores, ending)
-                .await?,
-        );
+        let reader = &*self.reader;
+        let (restore, closed, targets, scopes, announcements) = try_join5(
+            formwork_deploy::shared::restore::ending_write(reader, &self.pending_restores, ending),
+            ClosedScopes::deletion(reader, ending.operation),
+            formwork_background::target_records::target_records(reader, ending),
+            formwork_deploy::locate::place_records::scope_records(reader, ending),
+            announce_end(reader, &self.notifier, ending),
+        )
+        .await?;
+        writes.extend(restore);
         writes.extend(formwork_deploy::authorise::host::host_check_done(ending));
-        writes.extend(ClosedScopes::deletion(&*self.reader, ending.operation).await?);
+        writes.extend(closed);
         writes.extend(formwork_deploy::authorise::forgotten_reach(ending.operation, ending.plan));
-        writes.extend(formwork_background::target_records::target_records(&*self.reader, ending).await?);
-        writes.extend(formwork_deploy::locate::place_records::scope_records(&*self.reader, ending).await?);
-        writes.extend(announce_end(&*self.reader, &self.notifier, ending).await?);
+        writes.extend([targets, scopes, announcements].into_iter().flatten());
         Ok(writes)
     }
 

@@ -45,7 +45,7 @@ pub use formwork_access::users::Users;
 pub use formwork_background::discovery::{Discovery, DiscoveryReport, DiscoveryTimers, FoundResource};
 pub use formwork_background::discovery_coverage::TargetCoverage;
 pub use formwork_background::health::{HealthState, TargetHealth};
-pub use formwork_background::instance::{Instance, key_of_store, with_inheritance};
+pub use formwork_background::instance::{Instance, find_key};
 pub use formwork_background::job_leases::JobLeases;
 pub use formwork_background::policy_schedule::PolicyTimers;
 pub use formwork_background::reap::{ReapReport, Reaper};

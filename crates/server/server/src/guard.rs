@@ -14,6 +14,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
 use formwork_core_model::ErrorCode;
+use futures_util::future::{OptionFuture, join};
 use std::time::Duration;
 
 /// The query parameter of the routes that read in a project.
@@ -40,20 +41,22 @@ fn needs_token(app: &App, request: &Request) -> bool {
 
 /// Authenticates a request that needs a token, and asks each extension to admit the caller.
 pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    // After a rotation of the instance key, only the health probes are still served.
-    if !PROBES.contains(&request.uri().path())
-        && let Err(failure) = require_current_key(&app).await
-    {
-        return failure.into_response();
-    }
     // Terraform's `http` backend cannot send a bearer token. No other route takes a login that a browser repeats by itself.
     if request.uri().path().strip_prefix("/api/v1") == Some(REMOTE_STATE_PATH) {
         accept_basic(request.headers_mut());
     }
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
-    if !is_known && needs_token(&app, &request) {
-        let mut caller = match bearer_or_cookie(&app, request.method(), request.headers()).await {
+    let signing_in = (!is_known && needs_token(&app, &request))
+        .then(|| bearer_or_cookie(&app, request.method(), request.headers()));
+    // After a rotation of the instance key, only the health probes are still served.
+    let checking = (!PROBES.contains(&request.uri().path())).then(|| require_current_key(&app));
+    let (key, caller) = join(OptionFuture::from(checking), OptionFuture::from(signing_in)).await;
+    if let Some(Err(failure)) = key {
+        return failure.into_response();
+    }
+    if let Some(caller) = caller {
+        let mut caller = match caller {
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };

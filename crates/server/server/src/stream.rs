@@ -10,7 +10,7 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use formwork_api::OperationEnd;
 use formwork_control::{ControlError, Principal};
-use formwork_core_model::{EventAction, EventStatus, OperationId};
+use formwork_core_model::OperationId;
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -30,10 +30,8 @@ pub(crate) async fn follow(
     after: u64,
 ) -> Result<Response, ApiFailure> {
     let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
-    // This read fails with an HTTP error, before the stream begins, if the operation is missing or not visible.
-    app.control.operations.events(&principal, &operation, after, 1).await?;
     let now = Instant::now();
-    let stream = EventStream {
+    let mut stream = EventStream {
         signal: app.control.operations.event_signal(),
         heartbeat_at: now + app.options.heartbeat,
         ends_at: now + app.options.stream_lifetime,
@@ -41,11 +39,13 @@ pub(crate) async fn follow(
         operation,
         after,
         queue: VecDeque::new(),
-        may_be_over: true,
+        has_more: true,
         ended: false,
         app,
         _permit: permit,
     };
+    // This read fails with an HTTP error, before the stream begins, if the operation is missing or not visible.
+    stream.read().await?;
     let events = futures_util::stream::unfold(stream, |mut stream| async move {
         let event = stream.next().await?;
         Some((Ok::<_, Infallible>(event), stream))
@@ -62,8 +62,8 @@ struct EventStream {
     signal: watch::Receiver<u64>,
     heartbeat_at: Instant,
     ends_at: Instant,
-    /// Whether to look at the operation itself once there are no more events.
-    may_be_over: bool,
+    /// Whether to read again without waiting.
+    has_more: bool,
     ended: bool,
     _permit: OwnedSemaphorePermit,
 }
@@ -78,54 +78,38 @@ impl EventStream {
             if self.ended || self.app.options.shutdown.is_triggered() || Instant::now() >= self.ends_at {
                 return None;
             }
-            // The signal is marked as seen before the read, so that an event stored meanwhile ends the wait.
-            self.signal.borrow_and_update();
-            if let Err(error) = self.read().await {
+            if !self.has_more {
+                self.wait_for_events().await;
+                self.has_more = true;
+            } else if let Err(error) = self.read().await {
                 tracing::warn!(error = &error as &dyn std::error::Error, "an event stream broke off");
                 return None;
             }
-            if self.queue.is_empty() && !self.ended {
-                self.wait_for_events().await;
-            }
         }
     }
 
-    /// Queues the next events, or the end.
+    /// Queues the next events, and the end if they are the last.
     async fn read(&mut self) -> Result<(), ControlError> {
-        let control = &self.app.control;
-        let principal = &self.principal;
-        let events = control.operations.events(principal, &self.operation, self.after, BATCH).await?;
-        if events.is_empty() && self.may_be_over {
-            let record = control.operations.record(principal, &self.operation).await?;
-            if record.status.is_final() {
-                return self.end(record).await;
-            }
-        }
+        // The signal is marked as seen before the read, so that an event stored meanwhile ends the wait.
+        self.signal.borrow_and_update();
+        let operations = &self.app.control.operations;
+        let (record, events) =
+            operations.progress(&self.principal, &self.operation, self.after, BATCH).await?;
+        self.has_more = events.len() == BATCH;
         for event in events {
             self.after = event.sequence;
-            self.may_be_over |= is_end(event.action, event.status);
             let id = event.sequence.to_string();
             self.queue.extend(encoded(Event::default().id(id), &views::operation_event(event)));
         }
-        Ok(())
-    }
-
-    /// Queues the `end` event of a finished operation, unless more events were written just before it ended.
-    async fn end(&mut self, record: formwork_core_model::OperationRecord) -> Result<(), ControlError> {
-        let control = &self.app.control;
-        let principal = &self.principal;
-        let late = control.operations.events(principal, &self.operation, self.after, BATCH).await?;
-        if !late.is_empty() {
-            // They are read by the next round; the operation is over in any case.
-            return Ok(());
+        self.ended = record.status.is_final() && !self.has_more;
+        if self.ended {
+            let end = OperationEnd {
+                operation_id: record.id.to_string(),
+                status: record.status,
+                error: record.failure.map(Into::into),
+            };
+            self.queue.extend(encoded(Event::default().event("end"), &end));
         }
-        let end = OperationEnd {
-            operation_id: record.id.to_string(),
-            status: record.status,
-            error: record.failure.map(Into::into),
-        };
-        self.queue.extend(encoded(Event::default().event("end"), &end));
-        self.ended = true;
         Ok(())
     }
 
@@ -140,7 +124,6 @@ impl EventStream {
         }
         if Instant::now() >= self.heartbeat_at {
             self.heartbeat_at = Instant::now() + self.app.options.heartbeat;
-            self.may_be_over = true;
             let waiting = self.app.control.operations.waiting(&self.operation);
             let waiting: Vec<_> = waiting.iter().map(views::waiting).collect();
             self.queue.push_back(Event::default().comment("heartbeat"));
@@ -156,9 +139,4 @@ fn encoded(event: Event, data: &impl Serialize) -> Option<Event> {
         tracing::error!("an event cannot be written");
     }
     encoded.ok()
-}
-
-/// Whether an event says that its operation is over.
-fn is_end(action: EventAction, status: EventStatus) -> bool {
-    action == EventAction::Operation && matches!(status, EventStatus::Succeeded | EventStatus::Failed)
 }

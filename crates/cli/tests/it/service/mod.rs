@@ -1,6 +1,7 @@
 //! The agent as a team's service: TLS, remote commands, metrics and traces.
 
 mod console_browser;
+mod distant_state;
 mod metrics;
 mod project_state;
 mod remote;

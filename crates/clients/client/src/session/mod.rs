@@ -367,9 +367,7 @@ impl Session {
         Box::pin(async move {
             let Server::Local(server) = &self.location else { return Ok(()) };
             let Some(host) = server.writing_host() else { return Ok(()) };
-            host.resumer().catch_up().await?;
-            host.purge().await;
-            Ok(())
+            tokio::join!(host.resumer().catch_up(), host.purge()).0
         })
     }
 

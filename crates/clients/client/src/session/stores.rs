@@ -175,8 +175,5 @@ pub(super) async fn instance_key(
     settings: &Settings,
     store: &dyn Store,
 ) -> Result<InstanceKey, SessionError> {
-    let reader = store.reader();
-    let key = super::keys::of_store(settings, formwork_control::key_of_store(&*reader).await?)?;
-    // Add the material of earlier keys, without which data from before a rotation cannot be decrypted.
-    Ok(formwork_control::with_inheritance(&*reader, key).await?)
+    formwork_control::find_key(&*store.reader(), |id| super::keys::of_store(settings, id)).await
 }

@@ -19,7 +19,7 @@ use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{COMMANDS, Query, Searchable, truth};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -226,9 +226,9 @@ impl Operations {
         id: &'a OperationId,
     ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
         Box::pin(async move {
-            let record = self.shown_record(principal, id).await?;
-            let events = self.services.reader.events(id, 0, 1).await?;
-            self.view(principal, record, events.first(), Extent::Details).await
+            let (record, events) =
+                join(self.shown_record(principal, id), self.services.reader.events(id, 0, 1)).await;
+            self.view(principal, record?, events?.first(), Extent::Details).await
         })
     }
 

@@ -27,7 +27,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::{Reader, Store};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, try_join};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,25 +128,26 @@ impl Operations {
         Ok(matches!(status, Some(RestoreStatus::Pending | RestoreStatus::Running)))
     }
 
-    /// The events of an operation after a cursor.
+    /// An operation's record, and its events after a cursor. The record is read first, so if it is final, no further
+    /// event will be stored.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub fn events<'a>(
+    pub fn progress<'a>(
         &'a self,
         principal: &'a Principal,
         id: &'a OperationId,
         after: u64,
         limit: usize,
-    ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
+    ) -> BoxFuture<'a, Result<(OperationRecord, Vec<Event>), ControlError>> {
         Box::pin(async move {
             let record = self.record(principal, id).await?;
             let mut events = self.services.reader.events(id, after, limit).await?;
             run_logs::withhold(principal, &record, &mut events);
             if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
-                redact_failures(&self.services, &mut [record], &mut events).await?;
+                redact_failures(&self.services, &mut [record.clone()], &mut events).await?;
             }
-            Ok(events)
+            Ok((record, events))
         })
     }
 
@@ -327,11 +328,11 @@ pub(crate) async fn operation_view(
     principal: &Principal,
     mut record: OperationRecord,
 ) -> Result<OperationView, ControlError> {
-    let mut events = reader.events(&record.id, 0, MAX_EVENTS).await?;
+    let (mut events, plan) =
+        try_join(reader.events(&record.id, 0, MAX_EVENTS), reader.plan_outline(&record.id)).await?;
     run_logs::withhold(principal, &record, &mut events);
     redact_failures(services, std::slice::from_mut(&mut record), &mut events).await?;
     run_logs::quote_in_failures(&mut record, &mut events);
-    let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
     Ok(OperationView { record, events, plan, formation })
 }

@@ -54,7 +54,7 @@ async fn the_message_of_an_old_failure_is_redacted() {
     world.apply(with_value(secret(TOKEN))).await.unwrap();
 
     let view = operations.get(&world.admin, &failed).await.unwrap();
-    let events = operations.events(&world.admin, &failed, 0, 100).await.unwrap();
+    let events = operations.progress(&world.admin, &failed, 0, 100).await.unwrap().1;
     let listed = world
         .control
         .history

@@ -43,7 +43,7 @@ impl World {
         let operation = self.control.formae.apply(&self.admin, request).await.unwrap().operation.unwrap();
         let operations = &self.control.operations;
         operations.wait(&operation).await.unwrap();
-        let events = operations.events(&self.admin, &operation, 0, 100).await.unwrap();
+        let events = operations.progress(&self.admin, &operation, 0, 100).await.unwrap().1;
         let words = |event: Event| event.note.or(event.failure.map(|failure| failure.message));
         let told: Vec<String> =
             events.into_iter().filter(|event| event.subject.is_some()).filter_map(words).collect();

@@ -15,6 +15,7 @@ use formwork_core_model::{Json, StackId};
 use formwork_services::error::ControlError;
 use formwork_services::records::writes::write_all;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
+use futures_util::future::try_join;
 
 /// The writes to the side records of one plan.
 pub(super) struct SideRecords {
@@ -34,12 +35,13 @@ impl Starter {
     ) -> Result<SideRecords, ControlError> {
         let plan = &prepared.plan;
         let minted = beginning.map_or(&[][..], |beginning| beginning.minted);
-        let mut places = self.needs_refresh_writes(prepared, &facts.places).await?;
+        let refreshes = self.needs_refresh_writes(prepared, &facts.places);
+        let (mut places, notes) = try_join(refreshes, self.stack_notes(prepared, beginning)).await?;
         places.extend(self.locator.place_writes(plan, &prepared.rows, &facts.places, minted).await?);
         for (target, record) in &facts.displacements {
             places.extend(record.writes(&plan.project, target));
         }
-        Ok(SideRecords { places, ..self.stack_notes(prepared, beginning).await? })
+        Ok(SideRecords { places, ..notes })
     }
 
     /// The side records of a plan that are only notes about its stacks.

@@ -99,15 +99,9 @@ async fn events(
     }
     let limit = query.slice()?.limit;
     // One more than the limit is read, to learn whether this is the last page.
-    let mut events = app.control.operations.events(&principal, &id, after, limit + 1).await?;
-    let is_last = events.len() <= limit;
+    let (record, mut events) = app.control.operations.progress(&principal, &id, after, limit + 1).await?;
+    let complete = events.len() <= limit && record.status.is_final();
     events.truncate(limit);
-    // A page that does not end the list needs no look at the operation itself.
-    let complete = is_last && app.control.operations.record(&principal, &id).await?.status.is_final() && {
-        // An event written between the two reads would be missed, so read once more.
-        let next = events.last().map_or(after, |event| event.sequence);
-        app.control.operations.events(&principal, &id, next, 1).await?.is_empty()
-    };
     let next_after = events.last().map_or(after, |event| event.sequence);
     let data = events.into_iter().map(views::operation_event).collect();
     json(StatusCode::OK, &EventPage { data, next_after, complete })

@@ -365,7 +365,7 @@ async fn a_destroy_reports_no_delete_of_an_object_that_it_does_not_find() {
     };
     let operation = control.formae.destroy(admin, &request).await.unwrap().operation.unwrap();
     scene.world.succeeds(&operation).await;
-    let events = control.operations.events(admin, &operation, 0, 100).await.unwrap();
+    let events = control.operations.progress(admin, &operation, 0, 100).await.unwrap().1;
     let notes: Vec<String> = events.into_iter().filter_map(|event| event.subject.and(event.note)).collect();
     assert_eq!(notes, ["forgotten, because the object was not found"; 2]);
 }

@@ -404,7 +404,7 @@ async fn a_slow_call_shows_its_status_once_and_is_stopped_by_a_forced_cancel() {
     tokio::time::sleep(Duration::from_secs(1)).await;
 
     let events =
-        format!("{:?}", scene.control.operations.events(&scene.admin, &operation, 0, 100).await.unwrap());
+        format!("{:?}", scene.control.operations.progress(&scene.admin, &operation, 0, 100).await.unwrap().1);
     assert_eq!(events.matches("0 of 2 replicas are ready").count(), 1, "{events}");
     assert!(scene.calls().contains(&"cancel ".to_owned()));
     assert_eq!(scene.provider.cloud().receipts.len(), 1, "the receipt stays while the outcome is unknown");

@@ -473,7 +473,7 @@ async fn a_part_of_an_operation_gives_neither_its_plan_nor_its_events_nor_the_ri
 
     assert_eq!(bench.status(&owner, &id).await.unwrap().stacks.into_keys().collect::<Vec<_>>(), ["app"]);
     assert_eq!(control.history.plan(&owner, &id).await.unwrap_err().code, ErrorCode::Forbidden);
-    assert!(control.operations.events(&owner, &id, 0, 10).await.is_err());
+    assert!(control.operations.progress(&owner, &id, 0, 10).await.is_err());
     assert!(control.operations.cancel(&owner, &id, false).await.is_err());
 
     control.operations.cancel(admin, &id, false).await.unwrap();

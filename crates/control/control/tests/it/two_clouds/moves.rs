@@ -22,7 +22,7 @@ async fn site_with_data() -> Site {
 async fn failures(site: &Site, request: ApplyForma) -> Vec<String> {
     let operation = site.control.formae.apply(&site.admin, request).await.unwrap().operation.unwrap();
     site.assert_ends(&operation, OperationStatus::Failed).await;
-    let events = site.control.operations.events(&site.admin, &operation, 0, 100).await.unwrap();
+    let events = site.control.operations.progress(&site.admin, &operation, 0, 100).await.unwrap().1;
     let of_steps = events.into_iter().filter(|event| event.subject.is_some());
     of_steps.filter_map(|event| Some(event.failure?.code)).collect()
 }

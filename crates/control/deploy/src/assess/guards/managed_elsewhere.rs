@@ -6,6 +6,7 @@ use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
 };
 use formwork_services::error::ControlError;
+use futures_util::future::try_join_all;
 
 /// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
 const MAX_CHECKED: usize = 100;
@@ -23,8 +24,9 @@ pub(super) async fn check(
     let named: Vec<_> =
         creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
     let mut errors = Vec::new();
-    for (step, native_id) in named {
-        for owner in assessor.locator.owners(&step.type_name, &native_id).await? {
+    let searches = named.iter().map(|(step, native_id)| assessor.locator.owners(&step.type_name, native_id));
+    for ((step, native_id), owners) in named.iter().zip(try_join_all(searches).await?) {
+        for owner in owners {
             let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
             if is_planned || owner.target() != Some(&step.target.name) {
                 continue;

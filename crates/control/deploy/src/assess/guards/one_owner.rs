@@ -22,7 +22,7 @@ use std::sync::Arc;
 const ACTOR: &str = "agent:plan";
 
 /// How many objects are looked up at once.
-const PARALLEL: usize = 32;
+const PARALLEL: usize = 256;
 
 /// A step that certainly deletes an object.
 struct Deletion<'p> {
