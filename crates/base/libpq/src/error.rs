@@ -48,8 +48,8 @@ pub enum SettingsError {
     },
     /// The mode verifies the server, and there is nothing to verify it with.
     #[error(
-        "`sslmode` verifies the server, but the root certificate `{}` does not exist: set `sslrootcert` to the file of \
-         the server's authority, or to `system`",
+        "`sslmode` verifies the server, but the root certificate `{}` does not exist: set the variable `PGSSLROOTCERT` \
+         to the file of the server's authority, or add `sslrootcert=system` to the URL if that authority is a public one",
         .0.display()
     )]
     NoRootCertificate(PathBuf),
@@ -130,7 +130,7 @@ fn advice(rejection: Rejection) -> &'static str {
     match rejection {
         Rejection::UnknownIssuer | Rejection::SelfSigned => {
             "no trusted authority signed the server's certificate: put its authority, or the certificate itself, in \
-             the file that `sslrootcert` names"
+             the file that `PGSSLROOTCERT` or `sslrootcert` names"
         }
         Rejection::NoAltName => {
             "the server's certificate is not for this host: connect by the name in the certificate, or set \
