@@ -150,6 +150,7 @@ fn main() -> ExitCode {
         ["bench", "console", rest @ ..] => bench::console::run(rest),
         ["bench", "confinement", rest @ ..] => bench::confinement::run(rest),
         ["bench", "parts"] => bench::parts(),
+        ["bench", "distant", rest @ ..] => bench::distant::run(rest),
         ["bench", "files", rest @ ..] => bench::files::run(rest),
         ["bench", "pkl", rest @ ..] => bench::pkl::run(rest),
         ["bench", "pkl-growth", rest @ ..] => bench::pkl_growth::run(rest),

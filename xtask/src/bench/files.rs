@@ -15,7 +15,7 @@ use std::process::Command;
 const RUNS: usize = 3;
 /// How many times as many files the second, larger run of Formwork has.
 const GROWTH: usize = 10;
-const FORMA: &str = r#"extends "@formae/forma.pkl"
+pub(super) const FORMA: &str = r#"extends "@formae/forma.pkl"
 
 import "@formae/formae.pkl"
 import "@local/fs.pkl"
@@ -33,7 +33,7 @@ forma {
   }
 }
 "#;
-const CONFIGURATION: &str = r#"terraform {
+pub(super) const CONFIGURATION: &str = r#"terraform {
   required_providers {
     local = { source = "registry.terraform.io/hashicorp/local" }
   }
@@ -48,7 +48,7 @@ resource "local_file" "f" {
 }
 "#;
 /// Each piece of work, the arguments of both tools, and whether the files exist afterwards.
-const WORK: [(&str, &str, &str, bool); 4] = [
+pub(super) const WORK: [(&str, &str, &str, bool); 4] = [
     ("create", "apply --yes", "apply -auto-approve", true),
     ("unchanged plan", "plan --detailed-exitcode", "plan -detailed-exitcode", true),
     ("apply of one change", "apply --yes -p first=b", "apply -auto-approve -var first=b", true),
@@ -56,11 +56,11 @@ const WORK: [(&str, &str, &str, bool); 4] = [
 ];
 
 /// A new home with one tool's project, whose files go into `root`.
-struct Site(tempfile::TempDir);
+pub(super) struct Site(tempfile::TempDir);
 
 impl Site {
     /// Writes `source`, with its placeholders filled in, to `file` in a new home.
-    fn new(file: &str, source: &str, count: usize) -> Result<Self, TaskError> {
+    pub(super) fn new(file: &str, source: &str, count: usize) -> Result<Self, TaskError> {
         let site = Self(tempfile::tempdir().map_err(file_error(&std::env::temp_dir()))?);
         let root = site.0.path().join("root");
         let path = site.0.path().join(file);
@@ -76,21 +76,21 @@ impl Site {
     }
 
     /// A `formwork` command with the arguments in `line`.
-    fn formwork(&self, binary: &Path, line: &str) -> Command {
+    pub(super) fn formwork(&self, binary: &Path, line: &str) -> Command {
         let mut command = Command::new(binary);
         close_environment(&mut command, self.0.path()).current_dir(self.0.path()).args(line.split(' '));
         command
     }
 
     /// A `tofu` command with the arguments in `line`.
-    fn tofu(&self, terraform: &Terraform, line: &str) -> Result<Command, TaskError> {
+    pub(super) fn tofu(&self, terraform: &Terraform, line: &str) -> Result<Command, TaskError> {
         let mut command = terraform.tofu(self.0.path())?;
         command.args(line.split(' '));
         Ok(command)
     }
 
     /// Checks the number of files that the command `after` has left.
-    fn expect_files(&self, after: &str, expected: usize) -> Result<(), TaskError> {
+    pub(super) fn expect_files(&self, after: &str, expected: usize) -> Result<(), TaskError> {
         let root = self.0.path().join("root");
         let entries = std::fs::read_dir(&root).map_err(file_error(&root))?.flatten();
         let found = entries

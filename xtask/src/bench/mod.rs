@@ -10,6 +10,7 @@ pub(crate) mod charts;
 pub(crate) mod cloud;
 pub(crate) mod confinement;
 pub(crate) mod console;
+pub(crate) mod distant;
 mod every_type;
 pub(crate) mod files;
 mod forma;

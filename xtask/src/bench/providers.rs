@@ -51,9 +51,12 @@ pub(super) struct Pair([Vec<Duration>; 2]);
 impl Pair {
     /// Runs each of the two commands once, and records their times.
     pub(super) fn run(&mut self, commands: [Command; 2]) -> Result<(), TaskError> {
-        for (times, mut command) in self.0.iter_mut().zip(commands) {
-            times.push(expect(0, &mut command)?.took);
-        }
+        commands.into_iter().enumerate().try_for_each(|(way, command)| self.run_one(way, command))
+    }
+
+    /// Runs the command of the first or the second way, and records its time.
+    pub(super) fn run_one(&mut self, way: usize, mut command: Command) -> Result<(), TaskError> {
+        self.0[way].push(expect(0, &mut command)?.took);
         Ok(())
     }
 
