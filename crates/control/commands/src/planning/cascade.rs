@@ -18,7 +18,6 @@ use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_services::error::ControlError;
 use formwork_services::services::loaded;
-use formwork_store_core::Record as _;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -354,7 +353,9 @@ impl FormaPlanner {
 
     async fn record_of_stack(&self, stack: &StackId) -> Result<Arc<Option<StackRecord>>, ControlError> {
         let load = async {
-            Ok(StackDoc::load(&*self.services.reader, stack.as_str()).await?.map(StackRecord::from))
+            Ok(loaded::record::<StackDoc>(&*self.services.reader, stack.as_str())
+                .await?
+                .map(StackRecord::from))
         };
         loaded::once(stack.as_str(), load).await
     }

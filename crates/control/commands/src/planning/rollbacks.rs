@@ -11,8 +11,7 @@ use formwork_deploy::shared::secrets::kept_secrecy::sent;
 use formwork_deploy::shared::steps::key_of;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
-use formwork_store_core::Record as _;
+use formwork_services::services::{Services, loaded};
 use std::collections::BTreeSet;
 
 /// Refuses each step that repeats a change which was rolled back, unless `--force` allows it. `is_whole` says that the plan
@@ -29,7 +28,9 @@ pub(super) async fn check(
     let rows = by_id(&prepared.rows);
     let mut errors = Vec::new();
     for stack in writes().map(|step| &step.stack).collect::<BTreeSet<_>>() {
-        let Some(record) = StackDoc::load(&*services.reader, stack.as_str()).await? else { continue };
+        let Some(record) = loaded::record::<StackDoc>(&*services.reader, stack.as_str()).await? else {
+            continue;
+        };
         let own = plan.steps.iter().filter(|step| step.stack == *stack);
         let steps: Vec<_> =
             own.map(|step| (step, step.row.existing().and_then(|id| sent(rows.get(id)?)))).collect();

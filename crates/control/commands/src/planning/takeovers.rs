@@ -15,8 +15,9 @@ use formwork_deploy::shared::steps::{ResourceKey, key_of, stack_name};
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
+use formwork_services::services::loaded;
 use formwork_services::types::catalog::TypeCatalog;
-use formwork_store_core::{Reader, Record as _};
+use formwork_store_core::Reader;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -54,7 +55,7 @@ pub(crate) async fn marked_rows(
     let writes = plan.steps.iter().filter(|step| step.action.has_effect() && step.row.existing().is_some());
     let mut marks = UndoMarks::new();
     for stack in writes.map(|step| &step.stack).collect::<BTreeSet<_>>() {
-        if let Some(record) = StackDoc::load(reader, stack.as_str()).await? {
+        if let Some(record) = loaded::record::<StackDoc>(reader, stack.as_str()).await? {
             marks.extend(record.doc.undo_marks);
         }
     }

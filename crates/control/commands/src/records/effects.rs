@@ -12,7 +12,7 @@ use formwork_deploy::pipeline::Pipeline;
 use formwork_forma_model::{Forma, PolicyView, is_forma_stack, stack_id};
 use formwork_identity::{IdentityError, Principal, Role};
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
+use formwork_services::services::{Services, loaded};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Record as _, StackFacet, encode_over};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -148,7 +148,7 @@ pub(crate) async fn sign_policies(
             continue;
         }
         let stack = StackDoc::from_document(id, doc)?;
-        let before = StackDoc::load(&*services.reader, id).await?.map(|record| record.doc);
+        let before = loaded::record::<StackDoc>(&*services.reader, id).await?.map(|record| record.doc);
         if before.unwrap_or_default().policies != stack.policies {
             edits.attached.insert(stack.label.clone(), stack.policies.clone());
             let policy_author = author.is_limited.then(|| author.clone());

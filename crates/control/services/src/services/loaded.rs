@@ -1,11 +1,11 @@
-//! Loads the rows that the stages of one planning share only once.
+//! Loads the rows and records that the stages of one planning share only once.
 //!
 //! They are a value of the task, so that every stage and guard finds them. Nothing outlives the planning, and the engine
 //! still compares the rows of a plan with the store when it begins.
 
 use super::Services;
 use formwork_core_model::{ProjectId, Row, RowId, StackId, target_stack};
-use formwork_store_core::StoreError;
+use formwork_store_core::{Reader, Record, StoreError, StoredRecord};
 use parking_lot::Mutex;
 use std::any::{Any, TypeId};
 use std::collections::HashMap;
@@ -38,6 +38,11 @@ pub async fn once<T: Any + Send + Sync, E>(
     let value = Arc::new(load.await?);
     _ = LOADED.try_with(|loaded| loaded.lock().insert((TypeId::of::<T>(), key.to_owned()), value.clone()));
     Ok(value)
+}
+
+/// The record with this id, loaded once.
+pub async fn record<R: Record>(reader: &dyn Reader, id: &str) -> Result<Option<StoredRecord<R>>, StoreError> {
+    Ok(R::decode_found(Arc::unwrap_or_clone(once(id, reader.object(id)).await?))?)
 }
 
 fn kept<T: Any + Send + Sync>(key: &str) -> Option<Arc<T>> {

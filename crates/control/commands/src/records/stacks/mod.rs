@@ -38,7 +38,7 @@ use formwork_services::error::ControlError;
 use formwork_services::query::{Query, Searchable};
 use formwork_services::records::damaged::reported;
 use formwork_services::request::environment::EnvironmentName;
-use formwork_services::services::Services;
+use formwork_services::services::{Services, loaded};
 use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
     StackFacet, StoreError, StoredObject, StoredRecord, TargetUse, UniqueKey, UnreadableRecord, UseFilter,
@@ -411,7 +411,7 @@ pub async fn known_stack(
     label: &str,
 ) -> Result<NamedStack, ControlError> {
     let id = stack_id(project, label);
-    let record = StackDoc::load(&*services.reader, id.as_str()).await?.map(StackRecord::from);
+    let record = loaded::record::<StackDoc>(&*services.reader, id.as_str()).await?.map(StackRecord::from);
     Ok(NamedStack {
         label: label.to_owned(),
         id,

@@ -15,6 +15,7 @@ use formwork_engine_core::{resolve_outputs, shown_by};
 use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_services::error::ControlError;
 use formwork_services::records::stack_users::{StackUser, UsingStack, ValueEffect};
+use formwork_services::services::loaded;
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -147,7 +148,8 @@ impl UserFinder<'_> {
         if edited.is_empty() && !self.has_work(&stack.id) {
             return Ok(changed);
         }
-        let stored = StackDoc::load(self.reader, stack.id.as_str()).await?.map(|record| record.doc);
+        let stored =
+            loaded::record::<StackDoc>(self.reader, stack.id.as_str()).await?.map(|record| record.doc);
         let before = DeclaredOutputs::from_record(stored.as_ref(), project);
         let written = self.written_record(&stack.id);
         let after = DeclaredOutputs::from_record(written.as_ref().or(stored.as_ref()), project);
