@@ -248,3 +248,21 @@ fn the_plan_of_a_template_shows_the_settings_of_a_target_that_its_file_lacks() {
     assert_eq!(canary::found(&MOTTOS, applied.shown().as_bytes()), MOTTOS);
     assert_eq!(canary::in_files(&MOTTOS, &home.data()), [""; 0]);
 }
+
+#[test]
+fn a_target_that_becomes_another_resource_leaves_its_settings_in_no_plan() {
+    const MOTTO: [&str; 1] = ["FoRmErMoTtOcAnArY6dH"];
+    let home = Home::new();
+    let declare = |resource: Value| {
+        home.write("shop.json", json!({ "resources": { "Gateway": resource } }).to_string());
+    };
+    let properties = json!({ "namespace": "GATEWAY", "config": { "motto": MOTTO[0] } });
+    declare(json!({ "type": "target", "properties": properties }));
+    home.run(&["apply", "shop.json", "--stack", "shop", "--yes"]).ok();
+    declare(json!({ "type": "secret", "properties": { "name": "key", "value": "anything" } }));
+    home.run(&["plan", "shop.json", "--stack", "shop", "--plan-out", "the.plan"]).ok();
+    assert_eq!(canary::found(&MOTTO, file(&home).as_bytes()), [""; 0]);
+
+    carry_out(&home).ok();
+    assert_eq!(canary::in_files(&MOTTO, &home.data()), [""; 0]);
+}

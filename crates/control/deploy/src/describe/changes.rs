@@ -267,6 +267,8 @@ fn step_change(
             _ => None,
         };
         match (object, &step.before) {
+            // A plan file leaves out a target's settings only in the change of a target.
+            (Some(object), _) if is_target(&object.type_name) && !step.is_target() => None,
             (Some(object), _) => current_properties(services, &object.type_name, &object.sent, seen),
             (None, Some(before)) if row.is_none() => {
                 current_properties(services, &step.type_name, before, Some(before))

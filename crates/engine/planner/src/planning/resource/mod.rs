@@ -23,6 +23,7 @@ use super::requested::is_requested;
 use super::resolve::{Resolver, SecretSource};
 use crate::ImportKey;
 use crate::change::DeclaredProperties;
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, CauseKind, DeletionPolicy, Diagnostics, Guard, Inputs, Object, OnFailure, Patch, PatchOp, Path,
     Planned, RecordedValues, Row, Step, Stored, TargetName, Undo,
@@ -232,7 +233,9 @@ pub(crate) struct PendingChange<'a> {
 impl PendingChange<'_> {
     /// Sets the step's `before`, `after`, `inputs` and `recorded`.
     fn fill(self, case: &DeclaredResource<'_, '_>, step: &mut Step) {
-        step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
+        // Only the steps of targets are stored encrypted, so no other may have a target's settings.
+        let was_target = is_target(&self.object.type_name) && !step.is_target();
+        step.before = (!was_target).then(|| case.observed().unwrap_or(&self.object.sent).clone());
         step.after = Some(self.properties.to_planned());
         step.inputs = Some(self.inputs);
         step.recorded = self.recorded.or_else(|| case.resource().handling.recorded.clone());
