@@ -60,11 +60,11 @@ impl FormaPlanner {
     ) -> Result<(), ControlError> {
         let mut doubts = Vec::new();
         for (id, doubt) in moved_secrets {
-            let Some(secret) = self.services.reader.row(&id).await? else { continue };
+            let Some(secret) = self.services.row(&id).await? else { continue };
             let mut is_used = false;
             for (referrer, referred) in &self.services.reader.inbound(&secret.stack).await? {
                 if *referred == id
-                    && let Some(user) = self.services.reader.row(referrer).await?
+                    && let Some(user) = self.services.row(referrer).await?
                 {
                     let is_own = input.scope.stacks.contains(&user.stack) || is_target_stack(&user.stack);
                     is_used |= !is_own && user.takes_secret_of(&id);
@@ -212,7 +212,7 @@ impl FormaPlanner {
             for (referrer, on) in self.services.reader.inbound(stack).await? {
                 let is_changing = changing.contains_key(&on) || inner.has(&on);
                 if is_changing && is_new(&referrer) && !reached.contains_key(&referrer) {
-                    let row = self.services.reader.row(&referrer).await?.filter(Row::is_live);
+                    let row = self.services.row(&referrer).await?.filter(Row::is_live);
                     reached.extend(row.map(|row| (referrer, row)));
                 }
             }
@@ -260,7 +260,7 @@ impl FormaPlanner {
                 if plan.steps.iter().any(|step| step.row.existing() == Some(&referrer)) {
                     continue;
                 }
-                let Some(row) = self.services.reader.row(&referrer).await? else { continue };
+                let Some(row) = self.services.row(&referrer).await? else { continue };
                 let dependent = if caller.sees_row(&row).await? {
                     let name = name_of_stack(&self.services, &row.stack).await?;
                     format!("`{name}/{}`", row.label)
@@ -303,7 +303,7 @@ impl FormaPlanner {
             let Some(id) = rows.iter().find(is_target_row).map(|row| &row.id) else { continue };
             let mut blockers = Vec::new();
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
-                let Some(row) = self.services.reader.row(referrer).await?.filter(Row::is_live) else {
+                let Some(row) = self.services.row(referrer).await?.filter(Row::is_live) else {
                     continue;
                 };
                 if let Some(why) =

@@ -84,7 +84,7 @@ impl Formae {
                 .await?;
             let mut all = Vec::new();
             for stack in visible_stacks(&self.services, caller, project, &query, "stack").await? {
-                for row in self.services.reader.rows(&stack.id).await? {
+                for row in self.services.rows(&stack.id).await? {
                     let Some(mut listed) = ListedGenerator::from_row(&stack, &row) else { continue };
                     if query.passes(&listed) {
                         // Each has the providers' versions of its own stacks, as on a schedule.
