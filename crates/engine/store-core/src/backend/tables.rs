@@ -104,8 +104,8 @@ pub trait LeaseTables {
         true
     }
     /// Announces the reads that are about to follow, so that a distant database can fetch them in one round trip. It
-    /// runs `steps` on tables in which every read finds nothing and no write has an effect, and ignores their error.
-    /// Other backends do not run them.
+    /// runs `steps` on tables in which no write has an effect, and a read finds only what was fetched for an earlier
+    /// rehearsal. It ignores their error. Other backends do not run them.
     ///
     /// No result depends on it: a read that was not announced, or whose table was written since, costs a round trip.
     fn rehearse(&mut self, _steps: Rehearsal<'_>) {}

@@ -173,8 +173,16 @@ fn sorted(references: &[RowId]) -> Vec<RowId> {
 ///
 /// The revision does not rise: an observation is no change of the ledger, and must not make a plan outdated.
 pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrite>) -> StoreResult<usize> {
-    tables.rehearse(&mut |tables| observations.iter().try_for_each(|seen| tables.row(&seen.row).map(drop)));
+    let mut read = |tables: &mut dyn Tables| {
+        for seen in &observations {
+            drop(tables.row(&seen.row));
+        }
+        Ok(())
+    };
+    tables.rehearse(&mut read);
     let mut leases = tables.held_leases()?;
+    // The rows have arrived, and now tell which large strings they need.
+    tables.rehearse(&mut read);
     let now = tables.now()?;
     leases.retain(|lease| lease.is_running(now));
     let mut changed = Vec::new();

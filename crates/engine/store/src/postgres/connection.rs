@@ -47,6 +47,13 @@ const READ: &str = begin!("REPEATABLE READ, READ ONLY", "");
 const SNAPSHOT: &str =
     begin!("REPEATABLE READ, READ ONLY", "; SET LOCAL idle_in_transaction_session_timeout TO 0");
 
+/// A lease's expiry, with the time that a slow holder of the lock is going to add to it.
+const EXTENDED_EXPIRY: &str = "expires_at + COALESCE((\
+    SELECT CAST(EXTRACT(EPOCH FROM clock_timestamp() - MIN(a.xact_start)) * 1000 AS BIGINT) \
+    FROM pg_lock_status() l, pg_stat_get_activity(l.pid) a, pg_database d \
+    WHERE l.classid = x'666f726d'::int AND l.objid = x'776f726b'::int AND l.granted AND l.database = d.oid \
+    AND d.datname = current_database() AND a.xact_start < clock_timestamp() - interval '2 s'), 0)";
+
 /// For how long a failure to connect also answers the next jobs. Otherwise each job in the queue would wait for a
 /// time-out of its own.
 const REST: Duration = Duration::from_millis(200);
@@ -167,13 +174,15 @@ impl SqlTx for PostgresConnection {
         let known = transaction.rehearsed.get(sql).and_then(|answers| answers.get(&params)).cloned();
         let answer = known.unwrap_or_else(|| transaction.enqueue(sql, params.clone()));
         if transaction.is_rehearsing {
-            transaction.rehearsed.entry(sql.to_owned()).or_default().insert(params, answer);
-            return Ok(());
-        }
-        if answer.get().is_none() {
+            transaction.rehearsed.entry(sql.to_owned()).or_default().insert(params, answer.clone());
+        } else if answer.get().is_none() {
             self.flush("reading a record")?;
         }
         answer.get().into_iter().flatten().try_for_each(|row| each(row))
+    }
+
+    fn lease_expiry(&self) -> &'static str {
+        if self.role == Role::Reader { EXTENDED_EXPIRY } else { "expires_at" }
     }
 
     fn rehearse(&mut self, steps: &mut dyn FnMut(&mut dyn SqlTx)) {

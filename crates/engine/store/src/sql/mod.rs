@@ -128,6 +128,11 @@ pub(crate) trait SqlTx {
     /// The clock that leases run by.
     fn now(&mut self) -> StoreResult<Timestamp>;
 
+    /// An SQL expression for the time at which a lease expires.
+    fn lease_expiry(&self) -> &'static str {
+        "expires_at"
+    }
+
     /// Implements [`rehearse`](formwork_store_core::backend::LeaseTables::rehearse).
     fn rehearse(&mut self, _steps: &mut dyn FnMut(&mut dyn SqlTx)) {}
 

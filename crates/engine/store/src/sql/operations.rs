@@ -4,7 +4,7 @@
 //! [`LeaseTables`] and [`OperationTables`] document each query.
 
 use super::blobs::Sharing;
-use super::{SqlRow, SqlTables, decode, encode, params, unseal};
+use super::{Param, SqlRow, SqlTables, decode, encode, params, unseal};
 use crate::{FoundEntry, HistoryEntry, HistoryKey, Page, SavedPlan};
 use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
@@ -45,29 +45,15 @@ impl LeaseTables for SqlTables<'_> {
     }
 
     fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>> {
-        self.one(
-            "SELECT stack, fence, operation, owner, since, expires_at FROM leases WHERE stack = $1",
-            params![stack.as_str()],
-            lease,
-        )
+        Ok(self.leases("stack = $1", params![stack.as_str()])?.pop())
     }
 
     fn leases_of(&mut self, operation: &OperationId) -> StoreResult<Vec<Lease>> {
-        self.all(
-            "SELECT stack, fence, operation, owner, since, expires_at FROM leases WHERE operation = $1 \
-             ORDER BY stack",
-            params![operation.as_str()],
-            lease,
-        )
+        self.leases("operation = $1 ORDER BY stack", params![operation.as_str()])
     }
 
     fn held_leases(&mut self) -> StoreResult<Vec<Lease>> {
-        self.all(
-            "SELECT stack, fence, operation, owner, since, expires_at FROM leases \
-             WHERE operation IS NOT NULL ORDER BY operation, stack",
-            &[],
-            lease,
-        )
+        self.leases("operation IS NOT NULL ORDER BY operation, stack", &[])
     }
 
     fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()> {
@@ -100,6 +86,13 @@ fn record(row: &dyn SqlRow) -> StoreResult<OperationRecord> {
 }
 
 impl SqlTables<'_> {
+    fn leases(&mut self, condition: &str, params: &[Param<'_>]) -> StoreResult<Vec<Lease>> {
+        let expiry = self.tx.lease_expiry();
+        let sql =
+            format!("SELECT stack, fence, operation, owner, since, {expiry} FROM leases WHERE {condition}");
+        self.all(&sql, params, lease)
+    }
+
     /// Puts an operation among those of its project.
     fn list_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let id = record.id.as_str();

@@ -61,17 +61,18 @@ async fn the_round_trips_of_a_transaction_do_not_depend_on_its_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn observations_are_stored_in_two_round_trips() {
+async fn the_round_trips_of_observations_do_not_depend_on_their_rows() {
     let Some((postgres, store)) = distant(LATENCY).await else { return };
     let ids: Vec<String> = (0..50).map(|number| format!("r{number}")).collect();
-    let rows = ids.iter().map(|id| live(id, "s", &[])).collect::<Vec<_>>();
+    let rows = ids.iter().map(|id| with_large_text(id, "r")).collect::<Vec<_>>();
     let observations =
         rows.iter().map(|row| seen(row.id.as_str(), row.generation.0, &format!("native-{}", row.id)));
     let observations = observations.collect();
-    formwork_store::contract::given::settle(&store, "op", "s", rows).await;
+    formwork_store::contract::given::settle(&store, "op", "r", rows).await;
     let before = postgres.round_trips();
     assert_eq!(store.observe(observations).await.unwrap(), ids.len());
-    assert!(postgres.round_trips() - before <= 3);
+    // The rows, their large texts, the search for those among the blobs, and the commit.
+    assert!(postgres.round_trips() - before <= 5);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,4 +165,17 @@ async fn the_time_of_a_slow_transaction_counts_against_no_lease() {
         let holder = store.reader().lease(&stack.into()).await.unwrap().unwrap();
         assert!(holder.expires_at.since(guard.expires_at) >= 2_500, "{stack}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_counts_a_slow_transaction_against_no_lease_before_it_ends() {
+    let Some((_postgres, store)) = distant(Duration::ZERO).await else { return };
+    let guard = begun(&store, begin("earlier", &["a"])).await;
+    while_locked(&store, async {
+        tokio::time::sleep(Duration::from_millis(2_500)).await;
+        let holder = store.reader().open_operations().await?.remove(0).holder.unwrap();
+        assert!(holder.expires_at.since(guard.expires_at) >= 2_500);
+        Ok(())
+    })
+    .await;
 }
