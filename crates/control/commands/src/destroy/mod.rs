@@ -44,8 +44,9 @@ use formwork_identity::{EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
-use formwork_services::services::Services;
+use formwork_services::services::{Services, loaded};
 use formwork_services::types::catalog::TypeCatalog;
+use futures_util::future::try_join;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -401,10 +402,29 @@ impl Formae {
         request: &DestroyForma,
         intent: Intent,
     ) -> Result<AppliedForma, ControlError> {
+        let (caller, prepared, checks) =
+            loaded::afresh(self.prepare_destroy(principal, project, request, intent)).await?;
+        let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
+        let request = AssessRequest { caller: &caller, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+        let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
+        applied.planned.composition = composition;
+        Ok(applied)
+    }
+
+    /// Authorises and plans the deletion of whole resources.
+    async fn prepare_destroy<'a>(
+        &'a self,
+        principal: &Principal,
+        project: &ProjectId,
+        request: &'a DestroyForma,
+        intent: Intent,
+    ) -> Result<(AuthorisedCaller, PreparedPlan, DestroyChecks<'a>), ControlError> {
         let origin = &Origin::from_options(&request.options);
         let loading = Stage::for_names("load", || request.what.named());
-        let mut all = stack_rows(&self.services, project).await?;
-        let stacks = all_stacks(&*self.services.reader, project).await?;
+        let (mut all, stacks) =
+            try_join(stack_rows(&self.services, project), all_stacks(&*self.services.reader, project))
+                .await?;
         drop(loading);
         crate::planning::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
         let project_id = request.project_id.as_ref();
@@ -433,7 +453,8 @@ impl Formae {
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
         named.extend(empty.iter().cloned().chain(hidden));
-        let caller = &self.clear_destroy(principal, project, request, named, intent).await?;
+        let authorised = self.clear_destroy(principal, project, request, named, intent).await?;
+        let caller = &authorised;
         caller.authorise(target_deletions(&all, going)).await?;
         check_named_stacks(&self.services, project, &query, QueryUse::Destroy).await?;
         let mut warnings = self.check_origin(project, request, &all, &empty, &selected, &to_delete).await?;
@@ -524,12 +545,7 @@ impl Formae {
             catalog: &self.services.catalog,
             services: &self.services,
         };
-        let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
-        let request = AssessRequest { caller, options: &request.options, intent };
-        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
-        let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;
-        applied.planned.composition = composition;
-        Ok(applied)
+        Ok((authorised, prepared, checks))
     }
 
     /// Makes the deletes of the rows that an earlier undo has marked put back what they have replaced. Returns all marked rows.

@@ -41,7 +41,7 @@ impl FormaPlanner {
             }
         }
         // The remaining targets are loaded too, since the deletions use their configuration.
-        let of_targets = self.services.reader.rows(&targets).await?;
+        let of_targets = self.services.rows(&targets).await?;
         let mut known = KnownStacks::new();
         if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
             let ownership = Ownership::Full;

@@ -126,7 +126,7 @@ impl DataLookups {
                 self.data_question(project, request)?;
             self.check_data_source(&asked)?;
             check_references_name_stacks(&asked, &references)?;
-            let targets = self.services.reader.rows(&target_stack(project)).await?;
+            let targets = self.services.rows(&target_stack(project)).await?;
             crate::planning::secret_settings::seal(&mut desired, &forma, &targets);
             let stored =
                 targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());

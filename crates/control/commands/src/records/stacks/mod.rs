@@ -27,7 +27,7 @@ use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Desired, Digest, Generation, Json, Label, Mode, OperationKind, Ownership, Plan, PlannedStack,
     ProjectId, Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of,
-    is_target_stack, target_stack,
+    is_target_stack,
 };
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
@@ -43,6 +43,7 @@ use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
     StackFacet, StoreError, StoredObject, StoredRecord, TargetUse, UniqueKey, UnreadableRecord, UseFilter,
 };
+use futures_util::future::join;
 use guests::GuestVersion;
 use secret_outputs::sealed_outputs;
 use serde::{Deserialize, Serialize};
@@ -614,10 +615,11 @@ pub(crate) async fn stack_rows(
 ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
     let _phase = progress::enter(Phase::LoadingState);
     // Dependents of a destroyed resource may be in any stack.
-    let mut all =
-        stacks_with_rows(services, stack_records(services, project, &Query::default(), "stack").await?)
-            .await?;
-    all.push((TARGET_STACK.to_owned(), services.reader.rows(&target_stack(project)).await?));
+    let query = Query::default();
+    let (stacks, targets) =
+        join(stack_records(services, project, &query, "stack"), services.targets(project)).await;
+    let mut all = stacks_with_rows(services, stacks?).await?;
+    all.push((TARGET_STACK.to_owned(), targets?.rows.clone()));
     Ok(all)
 }
 
