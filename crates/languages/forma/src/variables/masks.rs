@@ -2,8 +2,10 @@
 //!
 //! A word is shown only if the evaluation with dummy values has it too.
 
-use crate::detail_of;
+use crate::{FormaError, detail_of};
+use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path};
+use formwork_secret::may_be_word;
 use pkl_core::{Detail, DetailedError};
 use std::collections::HashSet;
 
@@ -137,6 +139,27 @@ impl<'s> Masks<'s> {
         }
         masked
     }
+}
+
+/// An error without the values of the environment variables that are named like credentials. Only their names tell, since a
+/// forma that fails does not show which of them it uses as secrets.
+pub(super) fn without_credentials(mut error: FormaError, environment: &[(&str, &str)]) -> FormaError {
+    let credentials =
+        environment.iter().filter(|(name, value)| is_only_credential(name) && !may_be_word(value));
+    let secrets: Vec<String> = credentials.map(|&(_, value)| value.to_owned()).collect();
+    let masks = Masks::new(&secrets);
+    match &mut error {
+        FormaError::Evaluate(error) => {
+            let plain = error.clone();
+            masks.mask_error(error, Some(&plain));
+        }
+        FormaError::Invalid(invalid) => {
+            let plain = std::mem::take(&mut invalid.found);
+            invalid.found.extend(plain.iter().map(|found| masks.diagnostic(found, Some(found))));
+        }
+        FormaError::NotAForma | FormaError::Vocabulary { .. } => {}
+    }
+    error
 }
 
 /// The kind of an error without its names. `validate` needs the kind to know that no lookup can have caused the error.

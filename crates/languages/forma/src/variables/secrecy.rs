@@ -6,7 +6,7 @@
 
 use super::findings::findings;
 use super::held::Holding;
-use super::masks::Masks;
+use super::masks::{Masks, without_credentials};
 use super::replay::{Record, Replaying, Shared};
 use crate::lower::thrown::Thrown;
 use crate::lower::{evaluate, evaluate_partly};
@@ -69,8 +69,11 @@ impl Secrecy {
         request: &FormaRequest<'_>,
         repeating: impl FnMut(&mut dyn FnMut()),
     ) -> EvaluationResult {
-        let (mut forma, warnings) = self.evaluate_variables(evaluator, request, repeating)?;
-        forma.mark_copies(&self.record.lock().environment());
+        let result = self.evaluate_variables(evaluator, request, repeating);
+        let record = self.record.lock();
+        let environment = record.environment();
+        let (mut forma, warnings) = result.map_err(|error| without_credentials(error, &environment))?;
+        forma.mark_copies(&environment);
         Ok((forma, warnings))
     }
 

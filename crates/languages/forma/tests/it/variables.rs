@@ -89,6 +89,22 @@ fn an_environment_variable_that_is_secret_in_one_property_is_secret_in_all() {
 }
 
 #[test]
+fn an_error_hides_an_environment_variable_that_is_named_like_a_credential() {
+    let errors = |name: &str| {
+        let number = format!(r#"read("env:{name}").toInt().toString()"#);
+        let in_resource = module("class P {}", &vpc(&format!("note = {number}")));
+        let in_condition = module("class P {}", &format!("when ({number}.isEmpty) {{ {} }}", vpc("")));
+        [in_resource, in_condition].map(|module| evaluated(&module, &[]).1)
+    };
+    for said in errors("KEY") {
+        assert!(said.contains(r#"String: "(secret)""#) && !said.contains("live-token"), "{said}");
+    }
+    for said in errors("HOST") {
+        assert!(said.contains("db.example.com"), "{said}");
+    }
+}
+
+#[test]
 fn a_secret_environment_variable_is_hidden_in_a_target_unless_it_is_the_destination() {
     let shown = |name: &str, region: &str| {
         let target = format!(
