@@ -29,9 +29,9 @@ const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
 const MOTO: &str = "moto[server]==5.2.7";
 const SIGN_ON_PACKAGES: [&str; 4] =
-    ["oidc-provider@9.16.1", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.99.0"];
+    ["oidc-provider@9.17.0", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.101.0"];
 const CONSOLE_PACKAGES: [&str; 4] =
-    ["playwright-core@1.66.1", "axe-core@4.14.1", "typescript@7.1.2", "@types/node@20.19.43"];
+    ["playwright-core@1.66.1", "axe-core@4.14.2", "typescript@7.1.2", "@types/node@26.6.13"];
 const MCP_FOR_PYTHON: &str = "mcp==2.4.1";
 const MCP_FOR_NODE: &str = "@modelcontextprotocol/sdk@1.32.3";
 const CROSS_PACKAGES: [&str; 4] = [
@@ -120,7 +120,7 @@ impl Part {
         }
     }
 
-    /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 20 or later, the
+    /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 26 or later, the
     /// MCP clients both, and the others `micromamba`.
     pub fn install(self) -> Result<PathBuf, RigError> {
         if let Ok(prefix) = self.installed() {
