@@ -59,16 +59,16 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 /// Type-checks the workspace and compiles its C code. Linking would need the frameworks of Apple's SDK.
 fn check_for_macos() -> Result<(), TaskError> {
-    let tools = Part::Cross.install()?;
+    let zig = Part::Zig.install()?.join("bin/zig");
     let compiler = build_directory().join("zig-for-macos");
     write(&compiler, ZIG_FOR_MACOS)?;
     fs::set_permissions(&compiler, fs::Permissions::from_mode(0o755)).map_err(failed(&compiler))?;
     for (name, declaration) in APPLE_HEADERS {
         write(&build_directory().join(name), declaration)?;
     }
-    let mut check = cross_cargo(&tools, "check", MACOS);
+    let mut check = cross_cargo("check", MACOS)?;
     check.args(["--workspace", "--all-targets", "--all-features", "--keep-going"]);
-    check.env("ZIG", tools.join("bin/zig")).env("CC_aarch64_apple_darwin", &compiler);
+    check.env("ZIG", zig).env("CC_aarch64_apple_darwin", &compiler);
     // A warning often means that code which only Linux uses was left outside its `cfg`.
     check.env("CARGO_TARGET_AARCH64_APPLE_DARWIN_RUSTFLAGS", "--deny warnings");
     finish(check)?;
@@ -86,8 +86,7 @@ fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
             return Err(TaskError::Failed { command: program.to_owned(), stderr });
         }
     }
-    let tools = Part::Cross.install()?;
-    let mut build = cross_cargo(&tools, "build", ARM);
+    let mut build = cross_cargo("build", ARM)?;
     build.args(["--package", "formwork"]).args(cargo_flags);
     build.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM_COMPILER);
     // A static binary needs no ARM libraries on this machine.
@@ -107,16 +106,15 @@ fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
-/// A Cargo command with the compiler in `tools`, since a standard library works only with the compiler that built it.
-fn cross_cargo(tools: &Path, verb: &str, target: &str) -> Command {
+/// Installs the standard library of `target`, and returns a Cargo command for it.
+fn cross_cargo(verb: &str, target: &str) -> Result<Command, TaskError> {
+    output("rustup", &["target", "add", target])?;
     let mut command = cargo::command(&[verb, "--locked", "--profile", "quick", "--target", target]);
-    command.env("RUSTC", tools.join("bin/rustc")).env("CARGO_TARGET_DIR", build_directory());
-    // Without this, conda-forge's compiler links build scripts with a program that is not on the `PATH`.
-    command.env("CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_LINKER", "cc");
-    command
+    command.env("CARGO_TARGET_DIR", build_directory());
+    Ok(command)
 }
 
-/// The target directory. It is apart from that of other builds, which another version of the compiler would invalidate.
+/// The target directory, which also holds the C compiler for macOS.
 fn build_directory() -> PathBuf {
     root().join("target/cross")
 }

@@ -34,12 +34,7 @@ const CONSOLE_PACKAGES: [&str; 4] =
     ["playwright-core@1.66.1", "axe-core@4.14.2", "typescript@7.1.2", "@types/node@26.6.13"];
 const MCP_FOR_PYTHON: &str = "mcp==2.4.1";
 const MCP_FOR_NODE: &str = "@modelcontextprotocol/sdk@1.32.3";
-const CROSS_PACKAGES: [&str; 4] = [
-    "rust=1.94.0",
-    "rust-std-aarch64-apple-darwin=1.94.0",
-    "rust-std-aarch64-unknown-linux-gnu=1.94.0",
-    "zig=0.15.2",
-];
+const ZIG: &str = "zig=0.15.2";
 /// Written last, so that an interrupted installation is repeated. It lists the packages, so that a new pin is installed.
 const MARKER: &str = ".installed";
 
@@ -66,8 +61,8 @@ pub enum Part {
     Console,
     /// The official MCP clients for Python and TypeScript.
     Mcp,
-    /// Rust with its standard libraries for macOS and Linux on ARM, and zig, which compiles C for macOS.
-    Cross,
+    /// Zig, which compiles C for macOS.
+    Zig,
     /// etcd, the control plane and kubectl of a minor version, such as 34.
     Kubernetes(u8),
     /// Helm of a major version: 3 or 4.
@@ -96,7 +91,7 @@ impl Part {
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
-            .chain([Self::Vault, Self::Dns, Self::Cross, Self::Terragrunt])
+            .chain([Self::Vault, Self::Dns, Self::Zig, Self::Terragrunt])
             .chain([7, 8].map(Self::Archive))
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
@@ -158,7 +153,7 @@ impl Part {
             Self::HashicorpTerraform => vec![HASHICORP_TERRAFORM.to_owned()],
             Self::Terragrunt => vec![TERRAGRUNT.to_owned()],
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
-            Self::Cross => CROSS_PACKAGES.map(str::to_owned).to_vec(),
+            Self::Zig => vec![ZIG.to_owned()],
             Self::Vault => VAULT_PACKAGES.map(str::to_owned).to_vec(),
             Self::Dns => vec![DNS_PROVIDER.to_owned()],
             Self::Archive(minor) => vec![if minor == 7 { ARCHIVE_2_7 } else { ARCHIVE_2_8 }.to_owned()],
@@ -201,7 +196,7 @@ impl fmt::Display for Part {
             Self::Vault => formatter.write_str("vault"),
             Self::Dns => formatter.write_str("dns"),
             Self::Moto => formatter.write_str("moto"),
-            Self::Cross => formatter.write_str("cross"),
+            Self::Zig => formatter.write_str("zig"),
             Self::Mcp => formatter.write_str("mcp"),
             Self::Console => formatter.write_str("console"),
             Self::SignOn => formatter.write_str("sign-on"),
