@@ -1,6 +1,6 @@
 module formwork-plugin-notes
 
-go 1.24.0
+go 1.27.0
 
 require (
 	github.com/platform-engineering-labs/formae/pkg/model v0.0.0
