@@ -16,11 +16,8 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
-    env:
-      # Pinned, because a newer Clippy has new warnings. release.yml and sweep.yml have the same version.
-      IMAGE: rust:1.95.0-trixie
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           fetch-depth: 0
@@ -29,14 +26,23 @@ jobs:
       - name: Install micromamba
         run: |
           sudo "$CONDA/bin/conda" create --yes --prefix /opt/micromamba --override-channels --channel conda-forge micromamba
+      # Rust is pinned, because a newer Clippy has new warnings. The other workflows have the same version.
+      - name: Build the image
+        run: |
+          docker build --tag ci - <<'END'
+          FROM rust:1.100.1-trixie
+          COPY --from=golang:1.27-trixie /usr/local/go /usr/local/go
+          COPY --from=node:26-trixie /usr/local /usr/local
+          COPY --from=python:3.15-trixie /usr/local /usr/local
+          RUN ldconfig && rustup component add clippy rustfmt
+          END
       # Privileged, because some tests mount a file system.
       - name: Start the container
         run: |
-          docker run --detach --init --privileged --shm-size 2g --name ci --volume /opt/micromamba:/opt/micromamba:ro "$IMAGE" sleep infinity
+          docker run --detach --init --privileged --shm-size 2g --name ci --volume /opt/micromamba:/opt/micromamba:ro ci sleep infinity
           docker cp . ci:/formwork
           docker exec ci chown -R root:root /formwork
           docker exec ci ln -s /opt/micromamba/bin/micromamba /usr/local/bin/
-          docker exec ci rustup component add clippy rustfmt
       - name: Run .ci/run
         run: |
           left_out=()

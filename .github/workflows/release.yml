@@ -20,7 +20,7 @@ jobs:
     # A failure on ARM or macOS does not hold back the other packages. The draft's notes name the missing platform.
     continue-on-error: ${{ matrix.runner != 'ubuntu-24.04' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag is the version, and that the changelog dates it
@@ -32,7 +32,7 @@ jobs:
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
       # It lints, and a newer Clippy has new warnings. Keep the version equal to that in ci.yml.
-      - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
+      - run: rustup toolchain install 1.100.1 --profile minimal --component clippy && rustup default 1.100.1
       - run: cargo xtask release features
       - run: cargo xtask release dist --out packages
       - name: Try the packages
@@ -40,7 +40,7 @@ jobs:
         run: |
           shopt -s nullglob
           cargo xtask release check packages/*.tar.gz packages/*.deb
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: packages/
@@ -53,7 +53,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           path: packages
           merge-multiple: true

@@ -13,18 +13,18 @@ jobs:
   features:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # It lints, and a newer Clippy has new warnings. Keep the version equal to that in ci.yml.
-      - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
+      - run: rustup toolchain install 1.100.1 --profile minimal --component clippy && rustup default 1.100.1
       - run: cargo xtask release features
 
   sweep:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install PostgreSQL and micromamba
@@ -32,6 +32,13 @@ jobs:
           sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      - run: rustup toolchain install 1.100.1 --profile minimal && rustup default 1.100.1
       - run: cargo xtask rig
       # A run has at most eight rounds.
       - run: cargo xtask sweep all --first-round "$(((GITHUB_RUN_NUMBER - 1) * 8 + 1))"

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import account_by_hand
 from account_listing import Account
@@ -162,7 +163,7 @@ class Adoption:
             require_same(self.expected, self.live.listing(), "the patch or the edit is missing")
             job.push("Keep the higher limit")
 
-    def close_port(self, job: Job, drift: list[tuple[str, dict]]) -> None:
+    def close_port(self, job: Job, drift: list[tuple[str, dict[str, Any]]]) -> None:
         """Resets the one group whose drift shows the port."""
         groups = [(stack, item) for stack, item in drift if item["resource_type"] == "TFAWS::Security::Group"]
         require(len(groups) == 1, f"one security group must have drifted: {groups}")

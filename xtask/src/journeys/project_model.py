@@ -26,7 +26,7 @@ class Stack:
     target: str
     borrows_target: bool
     """It names the target that an earlier stack declares. Otherwise it declares the target too."""
-    outputs: dict[str, "Value"] = field(default_factory=dict)
+    outputs: dict[str, Value] = field(default_factory=dict)
 
     @property
     def source(self) -> str:
@@ -39,8 +39,8 @@ class File:
     """A file refers only to older ones."""
     stack: Stack
     name: str
-    content: "Value"
-    suffix: "Lookup | None" = None
+    content: Value
+    suffix: Lookup | None = None
     """A part of its name, so that a new output replaces it."""
     inside: Stack | None = None
     """An earlier stack whose directory it is in. Only a declared dependency tells Formwork so."""

@@ -45,17 +45,17 @@ class Block:
     span: tuple[int, int] = (0, 0)
     lines: range = range(0)
     attributes: dict[str, Attribute] = field(default_factory=dict)
-    blocks: list["Block"] = field(default_factory=list)
+    blocks: list[Block] = field(default_factory=list)
 
     @property
     def address(self) -> str:
         prefix = {"resource": [], "variable": ["var"]}.get(self.kind, [self.kind])
         return ".".join(prefix + self.labels)
 
-    def of_kind(self, *kinds: str) -> list["Block"]:
+    def of_kind(self, *kinds: str) -> list[Block]:
         return [block for block in self.blocks if block.kind in kinds]
 
-    def callee(self, call: "Block") -> "Block":
+    def callee(self, call: Block) -> Block:
         """The module that one of its calls names by a local path."""
         return read((self.path / call.attributes["source"].literal()).resolve())
 
