@@ -180,14 +180,8 @@ fn decode_utf16(bytes: &[u8]) -> Option<String> {
         [0xFE, 0xFF, rest @ ..] => (rest, false),
         _ => (bytes, false),
     };
-    let pairs = bytes.chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return None;
-    }
-    let units = pairs.map(|pair| {
-        let pair = [pair[0], pair[1]];
-        if is_little { u16::from_le_bytes(pair) } else { u16::from_be_bytes(pair) }
-    });
+    let (pairs, []) = bytes.as_chunks() else { return None };
+    let units = pairs.iter().copied().map(if is_little { u16::from_le_bytes } else { u16::from_be_bytes });
     char::decode_utf16(units).collect::<Result<String, _>>().ok()
 }
 

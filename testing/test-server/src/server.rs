@@ -196,6 +196,7 @@ impl Certificate {
     pub fn from_pem(certificate: &str, key: &str) -> Self {
         let chain = vec![CertificateDer::from_pem_slice(certificate.as_bytes()).expect("a PEM certificate")];
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).expect("a PEM key");
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds in seconds")]
         let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))

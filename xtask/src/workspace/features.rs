@@ -25,8 +25,9 @@ publish = false
 test = false
 doctest = false
 
-[lints]
-workspace = true
+# It has no code that could use them.
+[lints.cargo]
+unused_dependencies = "allow"
 
 # Crates that procedural macros use too, and whose features for the host differ without this.
 [build-dependencies]

@@ -74,6 +74,7 @@ fn config_trusting(certificates: Vec<CertificateDer<'static>>, leaves: Leaves) -
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());
     let roots = Arc::new(roots);
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds in seconds")]
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()

@@ -113,8 +113,8 @@ pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
         .timeout(super::diff::DIFF_TIMEOUT)
         .diff_lines(&file.shown[0], &file.shown[1]);
     let edit = |change: &similar::DiffOp| {
-        let old = diff.old_slices()[change.old_range()].concat();
-        let new = diff.new_slices()[change.new_range()].concat();
+        let old: String = change.old_range().filter_map(|at| diff.old_slice(at)).collect();
+        let new: String = change.new_range().filter_map(|at| diff.new_slice(at)).collect();
         let is_masked = !file.before.contains(&old) || !file.after.contains(&new);
         json!({ "file": &*file.name, "line": change.old_range().start + 1, "old": old, "new": new, "masked": is_masked })
     };

@@ -11,7 +11,7 @@ use crate::{Clock, StoreError, SystemClock};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::StoreResult;
 use rusqlite::config::DbConfig;
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::types::{Assign, ValueRef};
 use rusqlite::{OpenFlags, ToSql};
 use std::fmt;
 use std::path::Path;
@@ -236,12 +236,13 @@ impl SqliteConnection {
 }
 
 impl ToSql for Param<'_> {
-    fn to_sql(&self) -> rusqlite::Result<ToSqlOutput<'_>> {
-        Ok(ToSqlOutput::Borrowed(match self {
+    fn to_sql(&self, place: Assign<'_>) -> rusqlite::Result<()> {
+        let value = match self {
             Param::Text(text) => ValueRef::Text(text.as_bytes()),
             Param::Int(number) => ValueRef::Integer(*number),
             Param::Null => ValueRef::Null,
-        }))
+        };
+        value.to_sql(place)
     }
 }
 

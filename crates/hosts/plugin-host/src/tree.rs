@@ -1,9 +1,8 @@
 //! Walks the files of a schema's directory.
 
-use std::fs::FileType;
 use std::io;
 use std::path::{Path, PathBuf};
-use walkdir::WalkDir;
+use walkdir::{FileType, WalkDir};
 
 /// The maximum number of files in a schema.
 pub(crate) const MAX_FILES: usize = 20_000;

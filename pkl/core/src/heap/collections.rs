@@ -46,7 +46,7 @@ impl Collections {
 }
 
 /// Items that are to be a list, and mostly are few.
-pub(crate) type Few = SmallVec<[Value; 4]>;
+pub(crate) type Few = SmallVec<Value, 4>;
 
 /// How many items of short lists share a buffer.
 const PAGE: usize = 256;

@@ -44,7 +44,7 @@ pub(crate) struct MapBuffer {
 }
 
 /// Keys that have one hash, and their positions.
-pub(crate) type Candidates = SmallVec<[(usize, Value); 1]>;
+pub(crate) type Candidates = SmallVec<(usize, Value), 1>;
 
 /// Up to this many keys, a linear scan of the hashes is cheaper than building an index.
 const SCANNED: usize = 32;
@@ -380,7 +380,7 @@ impl Heap<'_> {
             }
             None => (Trie::EMPTY, view.len, view.len),
         };
-        let mut chain: SmallVec<[Edit; 1]> =
+        let mut chain: SmallVec<Edit, 1> =
             maps.edits(view, edit.hash).filter(|other| other.position != edit.position).collect();
         // A key that the buffer never had leaves no trace.
         if edit.value.is_some() || edit.position < view.len {

@@ -16,7 +16,7 @@ use crate::value::{EnvId, FunctionId, ObjectId, Value};
 pub(crate) type CallSite<'ir> = (&'ir Code, ExprIx);
 
 /// Arguments that were taken from the stack.
-type Arguments = SmallVec<[Value; 5]>;
+type Arguments = SmallVec<Value, 5>;
 
 /// The error for a call with the wrong number of arguments.
 #[cold]
@@ -172,7 +172,7 @@ impl<'ir> Vm<'ir> {
         if let (Value::Function(function), MethodKind::External) = (this, method.kind)
             && method.name == self.words.apply
         {
-            let args = Arguments::from_slice(&self.stack[base..]);
+            let args = Arguments::from_slice_copy(&self.stack[base..]);
             self.stack.truncate(base);
             return self.apply(Value::Function(function), &args);
         }
@@ -213,7 +213,7 @@ impl<'ir> Vm<'ir> {
                     [] => self.run_native(native, method.name, this, &[]),
                     [only] => self.run_native(native, method.name, this, &[only]),
                     ref several => {
-                        let args = Arguments::from_slice(several);
+                        let args = Arguments::from_slice_copy(several);
                         self.run_native(native, method.name, this, &args)
                     }
                 };
@@ -369,7 +369,7 @@ impl<'ir> Vm<'ir> {
                     parent = self.check_and_apply(base, args)?;
                 }
                 // If this function was itself such a result, the body's parameters are the first call's arguments.
-                let earlier = arguments.map(|id| Arguments::from_slice(self.heap.env_values(id)));
+                let earlier = arguments.map(|id| Arguments::from_slice_copy(self.heap.env_values(id)));
                 let args = earlier.as_deref().unwrap_or(args);
                 let base = self.stack.len();
                 if let Some(locals) = locals {

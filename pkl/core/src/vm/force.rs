@@ -85,7 +85,7 @@ impl Vm<'_> {
         object: ObjectId,
         members: &[(MemberKey, MemberRef)],
     ) -> impl Iterator<Item = (usize, u8, u32)> {
-        let mut known: SmallVec<[(ObjectId, usize); 4]> = SmallVec::new();
+        let mut known: SmallVec<(ObjectId, usize), 4> = SmallVec::new();
         let mut last = 0;
         members.iter().map(move |(_, place)| {
             let slot = self.slot_at(*place);

@@ -504,7 +504,7 @@ impl<'ir> Vm<'ir> {
             return Ok(None);
         }
         let hash = self.hash(key)?;
-        let candidates: SmallVec<[(usize, Value); 1]> = self.heap.items(items).candidates(hash).collect();
+        let candidates: SmallVec<(usize, Value), 1> = self.heap.items(items).candidates(hash).collect();
         for (position, candidate) in candidates {
             if self.same(candidate, key)? {
                 let position = u32::try_from(position).expect("positions are u32 numbers");

@@ -284,12 +284,12 @@ fn transport_failure(error: &kube::Error, host: &str) -> Failure {
 }
 
 /// The failure to obtain credentials. `kube`'s own message for a failed credential program is not used, since it quotes
-/// the program's environment and output.
+/// the program's output.
 fn no_credentials(error: &AuthError) -> Failure {
     let message = match error {
-        AuthError::AuthExecRun { status, out, .. } => {
+        AuthError::AuthExecRun { out, .. } => {
             let stderr = String::from_utf8_lossy(&out.stderr);
-            format!("the kubeconfig's credential program failed ({status}): {}", stderr.trim())
+            format!("the kubeconfig's credential program failed ({}): {}", out.status, stderr.trim())
         }
         other => format!("cannot get credentials: {other}"),
     };

@@ -51,6 +51,7 @@ impl ClientIdentity {
     }
 
     fn config(&self, certificate: Vec<u8>) -> Result<ClientConfig, Error> {
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds in seconds")]
         let ring = Arc::new(crypto::ring::default_provider());
         let verifier = PinnedCertificate {
             certificate: certificate.into(),

@@ -94,6 +94,7 @@ impl Tls {
     /// # Errors
     /// [`TlsError`].
     pub fn new(options: &TlsOptions) -> Result<Self, TlsError> {
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds in seconds")]
         let provider = Arc::new(ring::default_provider());
         let versions = [(3, &version::TLS13), (2, &version::TLS12)].into_iter();
         let versions: Vec<_> = versions

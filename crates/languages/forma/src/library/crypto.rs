@@ -48,17 +48,17 @@ fn rsa_key(call: &Call) -> Result<PrivateKey, CallError> {
 
 macro_rules! elliptic {
     ($library:ident::$curve:ident) => {{
-        use $library::elliptic_curve::rand_core::OsRng;
-        use $library::elliptic_curve::sec1::ToEncodedPoint as _;
+        use $library::elliptic_curve::Generate as _;
+        use $library::elliptic_curve::sec1::ToSec1Point as _;
         use $library::elliptic_curve::zeroize::Zeroizing;
-        use $library::pkcs8::{AssociatedOid as _, EncodePublicKey as _, LineEnding, SecretDocument};
-        let private = $library::SecretKey::random(&mut OsRng);
+        use $library::pkcs8::{AssociatedOid as _, SecretDocument};
+        let private = failed($library::SecretKey::try_generate_from_rng(&mut SysRng))?;
         let public = private.public_key();
         // The library's own `to_sec1_pem` leaves out the curve, without which OpenSSL cannot read the key.
         let document = failed(SecretDocument::encode_msg(&sec1::EcPrivateKey {
             private_key: &Zeroizing::new(private.to_bytes()),
             parameters: Some(sec1::EcParameters::NamedCurve($library::$curve::OID)),
-            public_key: Some(public.to_encoded_point(false).as_bytes()),
+            public_key: Some(public.to_sec1_point(false).as_bytes()),
         }))?;
         let private = pem(document.to_pem("EC PRIVATE KEY", LineEnding::LF))?;
         (private, failed(public.to_public_key_pem(LineEnding::LF))?)
@@ -98,7 +98,6 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
     use super::*;
-    use p256::pkcs8::DecodePublicKey as _;
     use rsa::pkcs1::{DecodeRsaPrivateKey, DecodeRsaPublicKey};
     use rsa::pkcs8::{DecodePrivateKey, DecodePublicKey};
 

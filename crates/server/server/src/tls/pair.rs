@@ -112,6 +112,7 @@ impl Files {
             let is_encrypted = pair.key.expose().windows(9).any(|word| word == b"ENCRYPTED");
             return Err(if is_encrypted { TlsError::EncryptedKey(key) } else { TlsError::NoKey(key) });
         };
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds in seconds")]
         let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("the provider has cipher suites for the default protocol versions")
