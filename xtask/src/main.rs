@@ -50,6 +50,7 @@ mod work_sweep;
 mod workspace;
 
 use std::process::ExitCode;
+use workspace_hack as _;
 
 const USAGE: &str = include_str!("usage.txt");
 

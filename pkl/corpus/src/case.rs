@@ -209,7 +209,7 @@ pub fn discover(root: &Path) -> Result<Vec<Case>, CaseError> {
 }
 
 fn is_case(path: &Path, group: bool) -> bool {
-    let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
+    let name = path.file_name().map_or_default(|name| name.to_string_lossy());
     path.extension().is_some_and(|extension| extension == "pkl") && (!group || name.starts_with("main"))
 }
 

@@ -49,7 +49,7 @@ pub enum ProcessError {
         source: Arc<std::io::Error>,
     },
     /// It has ended.
-    #[error("The external reader `{command}` ended without an answer{}.", status.as_ref().map(|status| format!(" ({status})")).unwrap_or_default())]
+    #[error("The external reader `{command}` ended without an answer{}.", status.as_ref().map_or_default(|status| format!(" ({status})")))]
     Ended {
         /// The reader's command.
         command: Command,

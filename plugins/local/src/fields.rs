@@ -105,7 +105,7 @@ impl<'a> Fields<'a> {
         let unknown: Vec<&String> = unknown.filter(|name| !self.known.contains(&name.as_str())).collect();
         for name in unknown {
             let nearest = Suggest::default().hint(name, self.known.iter().copied());
-            let hint = nearest.map(|hint| format!("; {hint}")).unwrap_or_default();
+            let hint = nearest.map_or_default(|hint| format!("; {hint}"));
             self.problem(self.at.key(name.as_str()), format!("is not a known property{hint}"));
         }
         self.problems

@@ -163,7 +163,7 @@ impl ResourcePlugin for LocalPlugin {
     }
 
     fn abilities(&self, resource_type: &TypeName) -> TypeAbilities {
-        type_of(resource_type).map(LocalType::abilities).unwrap_or_default()
+        type_of(resource_type).map_or_default(LocalType::abilities)
     }
 
     async fn call_limits(&self, _: &TypeName) -> CallLimits {

@@ -202,7 +202,7 @@ fn causes(error: &tokio_postgres::Error) -> impl Iterator<Item = &(dyn Error + '
 
 /// The message of an error's root cause; empty if it has no cause.
 fn innermost(error: &tokio_postgres::Error) -> String {
-    causes(error).last().map(ToString::to_string).unwrap_or_default()
+    causes(error).last().map_or_default(ToString::to_string)
 }
 
 #[cfg(test)]

@@ -147,7 +147,7 @@ impl Session {
         self.limits
             .deadline
             .saturating_duration_since(Instant::now())
-            .clamp(SHORTEST, Duration::from_secs(86_400))
+            .clamp(SHORTEST, Duration::from_hours(24))
     }
 
     /// Gives back borrowed roles, commits, and returns the connection to the pool.

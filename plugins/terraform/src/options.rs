@@ -13,9 +13,9 @@ use std::time::Duration;
 /// The default of [`Limits::call_timeout_seconds`]. The host is told no less, so that lowering it does not change a type's
 /// capabilities.
 const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(300);
-const LONGEST_CALL: Duration = Duration::from_secs(6 * 60 * 60);
+const LONGEST_CALL: Duration = Duration::from_hours(6);
 /// An hour less than the host follows a change, so that it sees the provider stop.
-const LONGEST_CHANGE: Duration = Duration::from_secs((7 * 24 - 1) * 60 * 60);
+const LONGEST_CHANGE: Duration = Duration::from_hours(7 * 24 - 1);
 /// The default caps on a server: of each provider's processes, and of those that modules' reads and plans share. One of the
 /// AWS provider has about 130 MB of private memory.
 const PROCESSES_OF_PROVIDER: usize = 8;

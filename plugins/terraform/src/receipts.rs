@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The age at which [`Receipts::prune`] considers a receipt.
-const PRUNE_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const PRUNE_AFTER: Duration = Duration::from_hours(7 * 24);
 
 /// The record that a change is about to be sent.
 #[derive(Clone, Default, Serialize, Deserialize)]

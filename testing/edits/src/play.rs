@@ -109,10 +109,9 @@ impl Report {
 
     /// The command that plays this sequence again.
     pub fn reproduction(&self) -> String {
-        let restores = self
-            .only_undos
-            .map(|undos| format!(" --restores {} --rollbacks {}", undos.restores, undos.rollbacks))
-            .unwrap_or_default();
+        let restores = self.only_undos.map_or_default(|undos| {
+            format!(" --restores {} --rollbacks {}", undos.restores, undos.rollbacks)
+        });
         format!(
             "cargo xtask sweep edits --backend {} --seed {} --sequences 1{restores}",
             self.backend.name(),

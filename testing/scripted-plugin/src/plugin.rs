@@ -162,7 +162,7 @@ impl ScriptedPlugin {
         target: &Secret<Json>,
     ) -> Option<How> {
         let mut state = self.state();
-        let label = context.label.as_ref().map(ToString::to_string).unwrap_or_default();
+        let label = context.label.as_ref().map_or_default(ToString::to_string);
         let token = context.token.map(|token| token.to_string());
         state.received.push(Received {
             operation,

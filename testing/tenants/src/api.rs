@@ -144,7 +144,7 @@ impl Api<'_> {
                 change["project_id"] = project.as_str().into();
             }
         }
-        let body = body.as_ref().map(Value::to_string).unwrap_or_default();
+        let body = body.as_ref().map_or_default(Value::to_string);
         exchange(&self.address, &self.line(call)?, token, "", &body)
     }
 

@@ -79,7 +79,7 @@ impl Forma {
         for target in &mut targets {
             let mut samples = evaluated["Targets"].as_array().into_iter().flatten();
             let sample = samples.find(|sample| sample["Namespace"] == target["Namespace"]);
-            target["ConfigSchema"] = sample.map(|sample| sample["ConfigSchema"].clone()).unwrap_or_default();
+            target["ConfigSchema"] = sample.map_or_default(|sample| sample["ConfigSchema"].clone());
         }
         json!({
             "Stacks": self.stacks, "Targets": targets, "KnownTargets": self.known_targets(), "Policies": self.policies,

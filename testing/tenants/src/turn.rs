@@ -218,7 +218,7 @@ impl Turn<'_> {
         prediction: Prediction,
     ) -> Result<Reply, Error> {
         let world = self.world;
-        let body = call.body.as_ref().map(summary).unwrap_or_default();
+        let body = call.body.as_ref().map_or_default(summary);
         self.tell(format!("{}: {} {body}", caller.name(), world.api.line(call)?));
         let reply = world.api.send(world.token(caller), call)?;
         self.tell_outcome(prediction, &reply);

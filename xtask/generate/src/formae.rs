@@ -123,7 +123,7 @@ impl PageWriter<'_> {
 
     /// A type annotation with its colon; empty if there is none.
     fn annotation(&self, ty: Option<TypeId>) -> String {
-        ty.map(|ty| format!(": {}", self.text(self.ast[ty].span))).unwrap_or_default()
+        ty.map_or_default(|ty| format!(": {}", self.text(self.ast[ty].span)))
     }
 
     /// A default value with its `=`, elided if it is long.

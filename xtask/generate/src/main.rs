@@ -12,6 +12,7 @@ mod wire;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use workspace_hack as _;
 
 /// Why a file was not generated.
 #[derive(Debug, thiserror::Error)]

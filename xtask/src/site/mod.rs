@@ -54,7 +54,7 @@ fn write(directory: &Path, files: &Files) -> Result<(), TaskError> {
 
 /// The text of a file, which is empty if the file is missing.
 fn text(files: &Files, path: &str) -> String {
-    files.get(path).map(|content| String::from_utf8_lossy(content).into_owned()).unwrap_or_default()
+    files.get(path).map_or_default(|content| String::from_utf8_lossy(content).into_owned())
 }
 
 #[cfg(test)]

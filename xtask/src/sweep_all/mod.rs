@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const RECORD: &str = "sweep";
 /// Without `--rounds`, it runs this many, or fewer if they would take longer than [`TIME_LIMIT`].
 const MAX_ROUNDS: u64 = 8;
-const TIME_LIMIT: Duration = Duration::from_secs(4 * 3600);
+const TIME_LIMIT: Duration = Duration::from_hours(4);
 /// The programs that the batches expect in `--bin`.
 const PROGRAMS: [&str; 5] = ["formwork", "fake-cloud", "blackbox", "fleet", "postgres"];
 

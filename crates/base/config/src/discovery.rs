@@ -66,7 +66,7 @@ pub(crate) fn filters(value: Value) -> Result<Vec<MatchFilter>, serde_json::Erro
 pub(crate) fn labels(value: Value) -> Result<LabelConfig, serde_json::Error> {
     let Labels { default_query, resource_overrides } = serde_json::from_value(value)?;
     Ok(LabelConfig {
-        default_query: default_query.map(|query| query.0).unwrap_or_default(),
+        default_query: default_query.map_or_default(|query| query.0),
         resource_overrides: resource_overrides.into_iter().map(|(name, query)| (name, query.0)).collect(),
     })
 }

@@ -14,7 +14,7 @@ pub fn reference_page() -> String {
     }
     page.push_str("\n## Files\n\n| Path | Mode | Meaning |\n|---|---|---|\n");
     for file in FILES {
-        let mode = file.mode.map(|mode| format!("{mode:04o}")).unwrap_or_default();
+        let mode = file.mode.map_or_default(|mode| format!("{mode:04o}"));
         let _ = writeln!(page, "| `{}` | {mode} | {} |", file.path, file.doc);
     }
     page

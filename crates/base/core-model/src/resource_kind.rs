@@ -67,7 +67,7 @@ impl PinnedType {
 impl Plan {
     /// The abilities that the plan has pinned for a type; the defaults for a type that it does not use.
     pub fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        self.types.get(type_name).map(|pinned| pinned.abilities).unwrap_or_default()
+        self.types.get(type_name).map_or_default(|pinned| pinned.abilities)
     }
 
     /// The kind of one of the plan's types.

@@ -106,7 +106,7 @@ impl LastSteps {
 /// The steps that a step waits for, as far as they may be in later waves. Only such a step waits for those at a barrier.
 fn waits_of(plan: &Plan, step: &Step) -> Vec<crate::StepId> {
     let order = plan.order.as_ref().filter(|_| step.wave > 0);
-    let mut waits = order.map(|order| order.awaited_by(step.id)).unwrap_or_default();
+    let mut waits = order.map_or_default(|order| order.awaited_by(step.id));
     waits.extend(&step.after_steps);
     waits
 }

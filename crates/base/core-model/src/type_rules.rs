@@ -154,7 +154,7 @@ pub trait Catalog: Send + Sync {
 
     /// The abilities of a type; the defaults for an unknown one.
     fn abilities_of(&self, name: &TypeName) -> crate::TypeAbilities {
-        self.get(name).map(|rules| rules.abilities()).unwrap_or_default()
+        self.get(name).map_or_default(|rules| rules.abilities())
     }
 
     /// The kind of a type's resources.

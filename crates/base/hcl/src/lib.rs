@@ -45,7 +45,7 @@ pub use variable_file::{SplitFile, is_shallow, split_variable_file};
 
 /// Why a configuration cannot be read. Strings may come from its files, so a terminal must escape them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{file}`{}: {reason}", line.map(|line| format!(", line {line}")).unwrap_or_default())]
+#[error("`{file}`{}: {reason}", line.map_or_default(|line| format!(", line {line}")))]
 pub struct HclError {
     /// The file, or the directory.
     pub file: String,

@@ -121,7 +121,7 @@ pub fn is_state_or_plan(content: &[u8]) -> bool {
 pub fn tracked_by_git(directory: &Path) -> BTreeSet<PathBuf> {
     let mut git = Command::new("git");
     git.args(["-c", "core.fsmonitor=false", "ls-files", "-z", "--recurse-submodules"]);
-    let listed = git.current_dir(directory).output().map(|output| output.stdout).unwrap_or_default();
+    let listed = git.current_dir(directory).output().map_or_default(|output| output.stdout);
     String::from_utf8_lossy(&listed).split_terminator('\0').map(|name| directory.join(name)).collect()
 }
 

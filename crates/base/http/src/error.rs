@@ -12,7 +12,7 @@ pub enum Error {
     #[error(transparent)]
     Proxy(#[from] ProxyError),
     /// The name lookup, the connection, the proxy's tunnel or the TLS handshake failed. Nothing was sent.
-    #[error("cannot connect{}", proxy.as_ref().map(|proxy| format!(" through the proxy `{proxy}`")).unwrap_or_default())]
+    #[error("cannot connect{}", proxy.as_ref().map_or_default(|proxy| format!(" through the proxy `{proxy}`")))]
     Connect {
         /// The proxy's URL without its login, if one was used.
         proxy: Option<String>,

@@ -44,7 +44,7 @@ impl Proxies {
             let scheme = if value.contains("://") { "" } else { "http://" };
             Some(Proxy::parse(&format!("{scheme}{}", value.trim())).ok_or(ProxyError::Variable(name)))
         };
-        let hosts = first(&["no_proxy", "NO_PROXY"]).map(|(_, hosts)| hosts).unwrap_or_default();
+        let hosts = first(&["no_proxy", "NO_PROXY"]).map_or_default(|(_, hosts)| hosts);
         let http = proxy("http_proxy", "HTTP_PROXY");
         let https = proxy("https_proxy", "HTTPS_PROXY");
         Self { http, https, exclusions: Vec::new() }.except(hosts.split([',', ' ']))

@@ -164,7 +164,7 @@ impl Parameters {
     }
 
     fn list(&self, keyword: &str) -> Vec<&str> {
-        self.get(keyword).map(|value| value.split(',').collect()).unwrap_or_default()
+        self.get(keyword).map_or_default(|value| value.split(',').collect())
     }
 }
 

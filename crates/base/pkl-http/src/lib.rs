@@ -105,7 +105,7 @@ fn fetch_error(DownloadError { url, failure }: DownloadError, limit: u64) -> Fet
         DownloadFailure::Request(Error::Connect { proxy, source }) => {
             let parsed = Url::parse(&url).ok();
             let host = parsed.as_ref().and_then(Url::host_str).unwrap_or_default();
-            let through = proxy.map(|proxy| format!(" through the proxy `{proxy}`")).unwrap_or_default();
+            let through = proxy.map_or_default(|proxy| format!(" through the proxy `{proxy}`"));
             format!("Error connecting to host `{host}`{through}.\n{}", with_causes(&source))
         }
         other => with_causes(&other),

@@ -169,7 +169,7 @@ fn manual(program: &Path) -> String {
 
 /// A command's name, and its summary with its aliases.
 fn command_row(command: &Command) -> (String, String) {
-    let mut about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    let mut about = command.get_about().map_or_default(ToString::to_string);
     for alias in command.get_visible_aliases() {
         let _ = write!(about, " [alias: {alias}]");
     }
@@ -184,8 +184,8 @@ fn option_rows(tree: &Command) -> Vec<(String, String)> {
         } else {
             None
         };
-        let value = value.map(|name| format!(" <{name}>")).unwrap_or_default();
-        let mut help = option.get_help().map(ToString::to_string).unwrap_or_default();
+        let value = value.map_or_default(|name| format!(" <{name}>"));
+        let mut help = option.get_help().map_or_default(ToString::to_string);
         let choices: Vec<String> =
             option.get_possible_values().iter().map(|choice| choice.get_name().to_owned()).collect();
         if !choices.is_empty() && !value.is_empty() {

@@ -75,7 +75,7 @@ pub(super) fn prepare(
     let Some(found) = found else { return Ok((tree, Vec::new())) };
     let named = found.file(line, &tree);
     let file = named.clone().or_else(|| found.default_file(line, &tree));
-    let mut parameters = file.as_deref().map(parameters_of).unwrap_or_default();
+    let mut parameters = file.as_deref().map_or_default(parameters_of);
     // Of two properties whose names differ only in spelling, the first gets the flag.
     let mut seen = HashSet::new();
     parameters.retain(|parameter| {

@@ -91,7 +91,7 @@ fn shared<'a>(commands: impl Iterator<Item = &'a Command>) -> Shared {
 }
 
 fn describe(path: &str, command: &Command, shared: &Shared, page: &mut String) {
-    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    let about = command.get_about().map_or_default(ToString::to_string);
     let _ = write!(page, "\n### {path}\n\n{about}.");
     let is_shared = |arg: &&Arg| arg.get_long().and_then(|flag| shared.get(flag)) == Some(&item(arg));
     let (named, described): (Vec<&Arg>, Vec<&Arg>) = own(command).partition(is_shared);
@@ -111,8 +111,8 @@ fn own(command: &Command) -> impl Iterator<Item = &Arg> {
 
 /// An argument's line in a list: its help, its possible values and its default.
 fn item(argument: &Arg) -> String {
-    let short = argument.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
-    let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
+    let short = argument.get_short().map_or_default(|letter| format!("-{letter}, "));
+    let help = argument.get_help().map_or_default(ToString::to_string);
     let mut text = format!("- `{short}{argument}`: {help}");
     if argument.get_action().takes_values() {
         let values = argument.get_possible_values();

@@ -223,15 +223,14 @@ pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<ResourceCall> {
         } else if route.delete.is_some_and(is) {
             let force = route.force && matches.get_flag("force");
             ResourceAction::Delete { id: id(matches), force }
-        } else if let Some(action) = route.actions.iter().find(|action| is(action.operation)) {
+        } else {
+            let action = route.actions.iter().find(|action| is(action.operation))?;
             if action.lists.is_some() {
                 let query = given(matches, ["limit", "offset"]);
                 let listing = ResourceAction::Related { id: id(matches), path: action.path, query };
                 return Some(ResourceCall { route, parent: parent(route, matches), action: listing });
             }
             ResourceAction::Act { id: id(matches), action, body: action_body(action, matches) }
-        } else {
-            return None;
         };
         Some(ResourceCall { route, parent: parent(route, matches), action })
     })

@@ -408,10 +408,7 @@ async fn follow_with(
                 if progress.needs_places(&event) {
                     let found = session.client().get_operation(operation).await.ok();
                     progress.locate(
-                        found
-                            .and_then(|details| details.operation.plan)
-                            .map(|plan| plan.steps)
-                            .unwrap_or_default(),
+                        found.and_then(|details| details.operation.plan).map_or_default(|plan| plan.steps),
                     );
                 }
                 progress.event(&event);

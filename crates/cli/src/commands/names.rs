@@ -34,7 +34,7 @@ impl Named {
                 return Ok(());
             };
             let page = answer.body.unwrap_or_default();
-            let items = page["data"].as_array().map(Vec::as_slice).unwrap_or_default();
+            let items = page["data"].as_array().map_or_default(Vec::as_slice);
             let matching = items.iter().filter(|item| item[self.name_member] == text.as_str());
             ids.extend(matching.filter_map(|item| item["id"].as_str()).map(str::to_owned));
             if items.len() < PAGE_SIZE {

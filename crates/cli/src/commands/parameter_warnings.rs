@@ -27,7 +27,7 @@ pub(super) fn print(
     if unset.is_empty() && arguments.env_file.is_none() {
         return;
     }
-    let declared = template.map(declared_parameters).unwrap_or_default();
+    let declared = template.map_or_default(declared_parameters);
     let mut warnings: Vec<String> = unset
         .iter()
         .filter_map(|(name, variable)| unset_variable(name, *variable, declared.get(*name)))

@@ -294,7 +294,7 @@ pub(super) async fn submit(
             (Some(PlanFormat::Markdown), None) => {
                 format!("\nTo approve this plan: `{} review approve {id}`\n", hint::program_for_another())
             }
-            (_, url) => format!("Submitted {id}{}\n", url.map(|url| format!(": {url}")).unwrap_or_default()),
+            (_, url) => format!("Submitted {id}{}\n", url.map_or_default(|url| format!(": {url}"))),
         })
     })?;
     report_superseded(&review.supersedes);
@@ -423,7 +423,7 @@ fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<
     }
     print_output(output, response, || {
         json::print_text(&shown::heading(&review))?;
-        json::print_text(&(planned.as_ref().map(shown::plan_facts).unwrap_or_default() + "\n"))?;
+        json::print_text(&(planned.as_ref().map_or_default(shown::plan_facts) + "\n"))?;
         if let Some(planned) = &planned {
             error::print_details_in(&planned.plan.warnings, Severity::Warning, &Arc::default());
             plan_report::print(planned, plan::Options { source: None, all_properties }, PlanFormat::Text)?;
@@ -495,7 +495,7 @@ pub(super) async fn follow_applied(
 ) -> Result<Exit, CommandError> {
     let review: Review = decode(response)?;
     let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
-    let stacks = planned.map(|planned| PlannedStacks::from_plan(&planned.plan)).unwrap_or_default();
+    let stacks = planned.map_or_default(|planned| PlannedStacks::from_plan(&planned.plan));
     let stacks = stacks.with_waiting(&review.waiting);
     let command = match (stacks.is_empty(), review.command.as_str()) {
         (true, _) => "plan",

@@ -173,7 +173,7 @@ fn report(test: &RuleTest) -> String {
         let _ = writeln!(text, "  {verdict}  {}", clean(&heading.map(String::as_str).join("  ")));
         for detail in &operation.details {
             let file = detail.file.as_deref().unwrap_or("template");
-            let place = detail.line.map(|line| format!("{file}:{line}: ")).unwrap_or_default();
+            let place = detail.line.map_or_default(|line| format!("{file}:{line}: "));
             let _ = writeln!(text, "    {}", clean(&(place + &detail.message)));
         }
     }

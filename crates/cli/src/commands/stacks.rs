@@ -50,7 +50,7 @@ pub(super) async fn named_tenant(
         let page =
             list_if_permitted(session, "/projects", None, &[("limit", &paging[0]), ("offset", &paging[1])])
                 .await?;
-        let tenants = page.map(|page: Page<formwork_api::Project>| page.data).unwrap_or_default();
+        let tenants = page.map_or_default(|page: Page<formwork_api::Project>| page.data);
         if let Some(tenant) = tenants.iter().find(|tenant| tenant.id == given || tenant.name == given) {
             return Ok(Some(tenant.id.clone()));
         }
@@ -75,7 +75,7 @@ pub(super) async fn formations(
         let page =
             list_if_permitted(session, "/formations", project, &[("limit", &limit), ("offset", &offset)])
                 .await?;
-        let page = page.map(|page: Page<StoredFormation>| page.data).unwrap_or_default();
+        let page = page.map_or_default(|page: Page<StoredFormation>| page.data);
         let is_last = page.len() < PAGE_SIZE;
         all.extend(page);
         if is_last {

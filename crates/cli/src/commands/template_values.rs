@@ -69,5 +69,5 @@ pub(super) fn formation_parameters(
 /// Parses a template. Returns null if it is malformed, which the server reports.
 pub(super) fn template_value(template: &SourceText) -> Value {
     let parsed = formwork_formation::parse(&template.name, template.text.as_bytes(), &Limits::default());
-    parsed.map(|document| document.value).unwrap_or_default()
+    parsed.map_or_default(|document| document.value)
 }

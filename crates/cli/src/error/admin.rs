@@ -11,7 +11,7 @@ use std::path::PathBuf;
 pub(crate) enum OperatorError {
     #[error("this command works on the ledger itself, but a remote server is configured")]
     Remote,
-    #[error("the data directory is in use{}", pid.map(|pid| format!(" by process {pid}")).unwrap_or_default())]
+    #[error("the data directory is in use{}", pid.map_or_default(|pid| format!(" by process {pid}")))]
     InUse { pid: Option<u32> },
     /// `doing` continues "cannot".
     #[error("cannot {doing}")]

@@ -177,7 +177,7 @@ impl Session {
     /// The `--parallelism` for a command that repeats this one, with a leading space; empty without the flag.
     pub(crate) fn parallelism_flag(&self) -> String {
         let flag = |calls| crate::ui::hint::as_given(&format!(" --parallelism {calls}"));
-        self.parallelism.map(flag).unwrap_or_default()
+        self.parallelism.map_or_default(flag)
     }
 
     /// The settings with which this process resumes operations. They carry `--parallelism`, since resuming sends no

@@ -75,7 +75,7 @@ fn format_outcome(outcome: &ChangeOutcome<'_>, style: Styles) -> String {
         Some(_) if change.is_addition() => format!("{label} (added by a patch)"),
         Some(property) => format!("{label}.{}", property.name),
     };
-    let place = place.as_ref().map(|place| format!("   {}:{}", place.file, place.line)).unwrap_or_default();
+    let place = place.as_ref().map_or_default(|place| format!("   {}:{}", place.file, place.line));
     let mut text = format!("  {symbol} {}{}\n", clean(&name), clean(&place).style(style.quiet));
     if let Some(refusal) = refusal {
         let _ =

@@ -22,7 +22,7 @@ pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange
         .position(|property| property.name == "spec" && resource_type.starts_with("K8S::"))?;
     let mut spec = properties[at].clone();
     let [old, new] =
-        [&mut spec.before, &mut spec.after].map(|side| side.as_mut().map(take_fields).unwrap_or_default());
+        [&mut spec.before, &mut spec.after].map(|side| side.as_mut().map_or_default(take_fields));
     let added = only_in(&new, &old);
     let removed = only_in(&old, &new);
     let changed = new.iter().filter(|(path, is)| old.get(*path).is_some_and(|was| !same(was, is))).count();

@@ -286,7 +286,7 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
 /// Shows two values on one line if they are short. Otherwise it shows the members, elements, lines or characters that differ.
 fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line> {
     if let [Some(was), Some(is)] = both.map(short) {
-        let note = literal::lookalikes(&was, &is).map(|note| format!("   {note}")).unwrap_or_default();
+        let note = literal::lookalikes(&was, &is).map_or_default(|note| format!("   {note}"));
         return vec![Line::new(Tone::Plain, format!("      {}  {was} → {is}{note}", padded(name, width)))];
     }
     // Both values are masked, so they are equal if only a secret has changed.

@@ -59,7 +59,7 @@ fn dot(graph: &Graph) -> String {
         let _ = writeln!(text, "  {} [label=\"{label}\"];", quoted(name(node)));
     }
     for edge in &graph.edges {
-        let label = kind(edge).map(|kind| format!(" [label={}]", quoted(kind))).unwrap_or_default();
+        let label = kind(edge).map_or_default(|kind| format!(" [label={}]", quoted(kind)));
         let _ = writeln!(text, "  {} -> {}{label};", quoted(&edge.from), quoted(&edge.to));
     }
     text.push_str("}\n");

@@ -23,13 +23,12 @@ static PROFILE_FLAG: Mutex<String> = Mutex::new(String::new());
 
 /// Records the profile that was passed.
 pub(crate) fn set_profile(profile: Option<&str>) {
-    *PROFILE_FLAG.lock() = profile.map(|name| format!(" --profile {}", shell_word(name))).unwrap_or_default();
+    *PROFILE_FLAG.lock() = profile.map_or_default(|name| format!(" --profile {}", shell_word(name)));
 }
 
 /// Records the selected environment.
 pub(crate) fn set_environment(environment: Option<&str>) {
-    ENVIRONMENT_FLAG
-        .get_or_init(|| environment.map(|name| format!(" --environment {name}")).unwrap_or_default());
+    ENVIRONMENT_FLAG.get_or_init(|| environment.map_or_default(|name| format!(" --environment {name}")));
 }
 
 /// The start of a command: the program, with the profile and the environment if there are any. Before the command's
@@ -117,7 +116,7 @@ pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
 
 /// The flags that repeat a formation command's parameters, each after a space.
 pub(crate) fn parameters(given: &ParameterArgs) -> String {
-    let file = given.env_file.as_deref().map(|path| file_flag("--env-file", path)).unwrap_or_default();
+    let file = given.env_file.as_deref().map_or_default(|path| file_flag("--env-file", path));
     match (given.parameter.is_empty(), &given.parameters) {
         (false, _) => format!("{file} --parameter {OMITTED}"),
         (true, Some(_)) => format!("{file} --parameters {OMITTED}"),

@@ -64,7 +64,7 @@ pub(super) fn counts(changes: &BTreeMap<String, u64>) -> String {
 /// The start of a commit's hash, as `git describe --dirty` marks it.
 pub(super) fn commit(hash: Option<&str>, dirty: Option<bool>) -> String {
     let suffix = if dirty == Some(true) { "-dirty" } else { "" };
-    hash.map(|hash| hash.chars().take(8).chain(suffix.chars()).collect()).unwrap_or_default()
+    hash.map_or_default(|hash| hash.chars().take(8).chain(suffix.chars()).collect())
 }
 
 /// Lines of names and values. Those without a value are left out.
@@ -192,15 +192,12 @@ fn origin(blame: &Blame, id: Option<&String>, place: Option<(&String, u32)>) -> 
         operation.started_at.to_string(),
         about.person.unwrap_or_else(|| operation.actor.clone()),
         commit(about.commit.as_deref(), about.dirty),
-        place.map(|(file, line)| format!("{file}:{line}")).unwrap_or_default(),
-        about.rollback_to.map(|id| format!("rollback to {id}")).unwrap_or_default(),
-        (about.emergency.as_deref())
-            .map(|reason| format!("emergency {}", literal::quoted(&text::fitted(reason, MESSAGE_WIDTH))))
-            .unwrap_or_default(),
-        about
-            .message
-            .map(|message| literal::quoted(&text::fitted(&message, MESSAGE_WIDTH)))
-            .unwrap_or_default(),
+        place.map_or_default(|(file, line)| format!("{file}:{line}")),
+        about.rollback_to.map_or_default(|id| format!("rollback to {id}")),
+        (about.emergency.as_deref()).map_or_default(|reason| {
+            format!("emergency {}", literal::quoted(&text::fitted(reason, MESSAGE_WIDTH)))
+        }),
+        about.message.map_or_default(|message| literal::quoted(&text::fitted(&message, MESSAGE_WIDTH))),
     ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     format!("  set by  {}\n", clean(&parts.join("  ")))

@@ -33,7 +33,7 @@ fn resource_row(ListedResource { resource, drift, read_at, .. }: ListedResource)
         resource.target,
         object_id::short(&resource.native_id.unwrap_or_default()),
         mark.to_owned(),
-        read_at.map(|time| time.to_string()).unwrap_or_default(),
+        read_at.map_or_default(|time| time.to_string()),
     ]
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn print_generators(found: Vec<FormaGenerator>) -> io::Result<()> {
                 "see below".to_owned()
             }
         };
-        let last = generator.last_rotation.map(|time| time.to_string()).unwrap_or_default();
+        let last = generator.last_rotation.map_or_default(|time| time.to_string());
         let next = generator.next_rotation.map_or_else(|| "no schedule".to_owned(), |time| time.to_string());
         rows.push([generator.stack, generator.label, last, next, obstacles, users.join(", ")]);
     }

@@ -77,7 +77,7 @@ pub(crate) fn print(notice: Notice<'_>) {
             text::lines(&path.display().to_string())
         ),
         Notice::IgnoredVariable { name, file, reason, near } => {
-            let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
+            let hint = near.map_or_default(|near| format!("; did you mean `{near}`?"));
             return warn(&format!("`{name}` in `{}` is ignored: {reason}{hint}", file.display()));
         }
         Notice::EmptyVariables(file) => {

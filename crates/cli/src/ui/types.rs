@@ -162,7 +162,7 @@ fn flatten<'d>(
 
 /// A property as `name: Type = default`, on one line.
 fn declaration(property: &PropertyDescription) -> String {
-    let default = property.default.as_ref().map(|source| format!(" = {source}")).unwrap_or_default();
+    let default = property.default.as_ref().map_or_default(|source| format!(" = {source}"));
     let whole = format!("{}: {}{default}", property.name, property.type_text);
     // A constraint or a default may span lines in its source.
     whole.split_whitespace().collect::<Vec<_>>().join(" ")

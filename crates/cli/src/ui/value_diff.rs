@@ -287,7 +287,7 @@ impl DiffWriter {
         self.push(Tone::Plain, indent, &heading);
         let room = self.columns.saturating_sub(indent + 4);
         let [old, new] = [before, after]
-            .map(|value| value.map(|present| block("", present, room, self.extent)).unwrap_or_default());
+            .map(|value| value.map_or_default(|present| block("", present, room, self.extent)));
         self.write_swap(indent + 2, old, new);
     }
 

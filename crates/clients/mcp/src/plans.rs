@@ -78,7 +78,7 @@ impl Plans {
 
 /// `STACK/TYPE/LABEL`.
 pub(crate) fn address(change: &Change) -> String {
-    let stack = change.stack.as_ref().map(|stack| format!("{stack}/")).unwrap_or_default();
+    let stack = change.stack.as_ref().map_or_default(|stack| format!("{stack}/"));
     format!("{stack}{}/{}", change.resource_type, change.logical_id)
 }
 

@@ -210,7 +210,7 @@ impl Deployer for Bench {
             .map(|change| Change {
                 label: change.logical_id.clone(),
                 action: change.action.to_owned(),
-                detail: change.cause.as_ref().map(cause_text).unwrap_or_default(),
+                detail: change.cause.as_ref().map_or_default(cause_text),
             })
             .collect())
     }

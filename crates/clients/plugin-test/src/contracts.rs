@@ -154,7 +154,7 @@ impl Attempt {
 
     /// The resource's type.
     pub(crate) fn type_name(&self) -> &str {
-        self.declaration(&self.label).map(type_of).unwrap_or_default()
+        self.declaration(&self.label).map_or_default(type_of)
     }
 
     /// Creates the resource's dependencies, tests the contracts on it, and deletes the dependencies again.

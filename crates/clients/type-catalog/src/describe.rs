@@ -164,7 +164,7 @@ impl Catalog {
         let res = fields.iter().position(|field| field.property.name == RES && field.shape.block().is_some());
         let res = res.map(|position| fields.remove(position));
         let references = res.as_ref().and_then(|field| field.shape.block());
-        let references = references.map(|class| attributes(&resolver, class)).unwrap_or_default();
+        let references = references.map_or_default(|class| attributes(&resolver, class));
         let import = Import::from_uri(&class.uri);
         let mut description = Description {
             entry,

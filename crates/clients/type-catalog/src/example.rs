@@ -34,7 +34,7 @@ impl<'a> Import<'a> {
 
     /// The `import` clause.
     pub(crate) fn line(&self) -> String {
-        let alias = self.alias.as_ref().map(|alias| format!(" as {alias}")).unwrap_or_default();
+        let alias = self.alias.as_ref().map_or_default(|alias| format!(" as {alias}"));
         format!("import \"{}\"{alias}", self.uri)
     }
 
@@ -122,7 +122,7 @@ fn body(
 /// A placeholder: an expression, or a body in braces.
 fn value(resolver: &Resolver<'_>, shape: &Shape, depth: usize) -> String {
     let element = |arguments: &[Shape]| {
-        let value = arguments.last().map(|argument| value(resolver, argument, depth)).unwrap_or_default();
+        let value = arguments.last().map_or_default(|argument| value(resolver, argument, depth));
         if value.starts_with('{') { format!("new {value}") } else { value }
     };
     match shape.alternatives.first() {

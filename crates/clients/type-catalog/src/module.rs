@@ -113,8 +113,9 @@ impl<'a> Reader<'a> {
 
     /// The text of a doc comment, on one line.
     fn doc(&self, doc: Option<DocComment>) -> String {
-        doc.map(|comment| comment.text(self.source).split_whitespace().collect::<Vec<_>>().join(" "))
-            .unwrap_or_default()
+        doc.map_or_default(|comment| {
+            comment.text(self.source).split_whitespace().collect::<Vec<_>>().join(" ")
+        })
     }
 
     /// Extracts a class with its properties, and the resource type that its `ResourceHint` names.

@@ -211,12 +211,8 @@ impl Logins {
                 Some(formwork_identity::tokens::TYPE) => "token",
                 _ => "login",
             };
-            let groups = principal
-                .via
-                .signed_on
-                .as_ref()
-                .map(|signed_on| signed_on.groups.clone())
-                .unwrap_or_default();
+            let groups =
+                principal.via.signed_on.as_ref().map_or_default(|signed_on| signed_on.groups.clone());
             Ok(Identity { credential, user: user.map(UserRecord::view), groups })
         })
     }

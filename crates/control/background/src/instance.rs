@@ -113,7 +113,7 @@ impl Instance {
     ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
         Box::pin(async move {
             let pending = self.services.runs.pending_undos(id).await?;
-            Ok(pending.map(|(plan, undos)| PendingRollback::from_plan(&plan, undos)).unwrap_or_default())
+            Ok(pending.map_or_default(|(plan, undos)| PendingRollback::from_plan(&plan, undos)))
         })
     }
 

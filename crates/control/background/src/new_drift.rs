@@ -93,7 +93,7 @@ pub(crate) async fn record(
     let rows = reader.rows(&stack.id).await?;
     let mark = behind.as_ref().map(|behind| behind.mark.clone());
     let is_known = known.behind() == mark.as_deref();
-    let upstreams = behind.filter(|_| !is_known).map(|behind| behind.upstreams).unwrap_or_default();
+    let upstreams = behind.filter(|_| !is_known).map_or_default(|behind| behind.upstreams);
     let Some((write, new)) = known.updated(project, &rows, &seen, mark, now) else { return Ok(()) };
     let mut deliveries = Vec::new();
     if !new.is_empty() || !upstreams.is_empty() {

@@ -163,7 +163,7 @@ impl RotationSchedules {
                 // Keep a generator's back-off until it draws a new value.
                 let known = earlier.remove(&row.id).filter(|known| draws(&known.row) == draws(&row));
                 let attempts = known.as_ref().map_or(0, |known| known.attempts);
-                let not_before = known.map(|known| known.not_before).unwrap_or_default();
+                let not_before = known.map_or_default(|known| known.not_before);
                 let generator = WatchedGenerator { row, is_settled: false, attempts, not_before };
                 watched.generators.insert(generator.row.id.clone(), generator);
             }

@@ -109,7 +109,7 @@ impl Reviews {
         stack: &PlannedStack,
     ) -> Result<BTreeSet<String>, ControlError> {
         let plan = self.services.reader.plan_outline(operation).await?;
-        Ok(plan.map(|plan| changed_labels(&plan, stack)).unwrap_or_default())
+        Ok(plan.map_or_default(|plan| changed_labels(&plan, stack)))
     }
 }
 

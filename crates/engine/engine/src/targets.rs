@@ -169,7 +169,7 @@ impl Config {
             name: name.clone(),
             namespace: properties[PLUGIN_NAMESPACE].as_str().unwrap_or_default().into(),
             is_confined: properties[CONFINED] == true,
-            value: Secret::new(properties.get_mut(CONFIG).map(Json::take).unwrap_or_default()),
+            value: Secret::new(properties.get_mut(CONFIG).map_or_default(Json::take)),
             redactor: Arc::new(OperationRedactor::new(&secrets)),
             secrets,
             is_renewed: false,

@@ -38,7 +38,7 @@ pub enum RegistrationError {
         reason: std::io::Error,
     },
     /// It is not JSON.
-    #[error("Could not parse formation resource type config ({}): {reason}{}", file.display(), mistake.map(|cause| format!("; {cause}")).unwrap_or_default())]
+    #[error("Could not parse formation resource type config ({}): {reason}{}", file.display(), mistake.map_or_default(|cause| format!("; {cause}")))]
     Unparsable {
         /// The cause, if it is a common one.
         mistake: Option<&'static str>,

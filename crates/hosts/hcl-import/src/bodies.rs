@@ -139,8 +139,7 @@ impl Translator<'_> {
         at: &BodyLocation,
     ) -> Translated<TranslatedBody> {
         let is_root = at.pointer.as_deref() == Some("");
-        let address =
-            at.object.map(|position| self.declarations[position].address.clone()).unwrap_or_default();
+        let address = at.object.map_or_default(|position| self.declarations[position].address.clone());
         let mut written = TranslatedBody::default();
         // The properties for `keepStored`: those without a translation whose stored values have secrets.
         let mut kept = Vec::new();

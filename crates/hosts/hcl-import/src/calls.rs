@@ -383,8 +383,7 @@ impl Translator<'_> {
         }
         let plugin = self.import(&format!("@{0}/{0}.pkl", target.plugin), &[&target.plugin]);
         let config = format!("new {plugin}.Config {{\n{}\n}}", lines.join("\n"));
-        let comments =
-            block.map(|declared| self.comment_text(&Comments::around(&declared.block))).unwrap_or_default();
+        let comments = block.map_or_default(|declared| self.comment_text(&Comments::around(&declared.block)));
         let text = format!(
             "{}\n{comments}local {symbol} = new {formae}.Target {{\nlabel = {label}\nconfig = {config}\n}}",
             site("")

@@ -145,7 +145,7 @@ impl<'a> Translator<'a> {
                     _ => ("Mapping", format!("[{}] = {object}", repetition.own.key)),
                 };
                 let head = repetition.generator.head(&member);
-                let note = repetition.note.map(|note| note + "\n").unwrap_or_default();
+                let note = repetition.note.map_or_default(|note| note + "\n");
                 format!(
                     "{}\n{comments}local {symbol} = new {collection} {{\n{note}{head} {{\n{member}\n}}\n}}",
                     site(&address)

@@ -82,7 +82,7 @@ impl<'a> Literals<'a> {
 
     /// A copy in which `name` is bound to the elements of `over`.
     pub(crate) fn within(&self, name: &str, over: Option<&Expression>) -> Self {
-        let collections = over.map(|collection| self.possible(collection)).unwrap_or_default();
+        let collections = over.map_or_default(|collection| self.possible(collection));
         let mut inner = self.clone();
         inner.loops.push((name.to_owned(), collections.iter().flat_map(elements).cloned().collect()));
         inner
@@ -139,8 +139,8 @@ impl<'a> Literals<'a> {
                 let bound = self.loops.iter().rev().find(|(own, _)| own == root && name == "value");
                 let wholes = match root {
                     "var" => Vec::from_iter(self.variables.get(name).cloned()),
-                    "local" => self.local(name).map(inner).unwrap_or_default(),
-                    _ => bound.map(|(_, values)| values.clone()).unwrap_or_default(),
+                    "local" => self.local(name).map_or_default(inner),
+                    _ => bound.map_or_default(|(_, values)| values.clone()),
                 };
                 let mut values: Vec<&Json> = wholes.iter().collect();
                 for step in steps {

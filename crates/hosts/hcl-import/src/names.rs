@@ -76,7 +76,7 @@ impl Names {
         let numbers: BTreeSet<usize> = symbols_in(text).filter_map(number_of).collect();
         let mut chosen = BTreeMap::new();
         for number in numbers {
-            let wishes = self.wishes.get(number).map(Vec::as_slice).unwrap_or_default();
+            let wishes = self.wishes.get(number).map_or_default(Vec::as_slice);
             let Some(last) = wishes.last() else { continue };
             let numbered = (2..=taken.len() + 2).map(|count| format!("{last}{count}"));
             let mut names = wishes.iter().cloned().chain(numbered);

@@ -167,7 +167,7 @@ impl Translator<'_> {
                 .filter(|on| read.contains(on) || !reached.contains(self.declarations[*on].symbol.as_str())),
         );
         let declared = self.declarations[position].declared.attribute("depends_on");
-        let mentions = declared.map(Mentions::from_expression).unwrap_or_default();
+        let mentions = declared.map_or_default(Mentions::from_expression);
         let is_absent = |address: &&String| {
             !address.starts_with("data.")
                 && self.blocks.get(*address).is_some_and(|(_, position)| position.is_none())

@@ -89,8 +89,7 @@ impl Translator<'_> {
 
     /// Warns that a credential of the current provider is left out, and returns a comment that says so.
     pub(crate) fn leave_out_setting(&mut self, span: Option<Range<usize>>, key: &str) -> String {
-        let name =
-            self.current.map(|block| provider_of(self.source.configuration, block)).unwrap_or_default();
+        let name = self.current.map_or_default(|block| provider_of(self.source.configuration, block));
         let why = "it has a secret. Set the provider's environment variable, or use a sensitive variable";
         self.leave_out(span, &format!("`{key}` of the provider `{name}`"), &Gap::because(Cause::Secret, why))
     }

@@ -129,7 +129,7 @@ impl StoredValueReader<'_> {
                     if field.setter == Setter::Required
                         || !is_empty && (member.is_some() || part.bodies.is_empty())
                     {
-                        let bodies = member.map(Member::bodies).unwrap_or_default();
+                        let bodies = member.map_or_default(Member::bodies);
                         let inner = ValuePart {
                             bodies,
                             is_secret: is_secret || field.is_secret,
@@ -222,7 +222,7 @@ impl<'a> Translator<'a> {
 
     /// Whether the state seems to have a digest of an argument in place of its value.
     pub(crate) fn is_stored_as_digest(&self, position: usize, member: &Member<'_>, field: &Field) -> bool {
-        let written = member.expression().map(ToString::to_string).unwrap_or_default();
+        let written = member.expression().map_or_default(ToString::to_string);
         let stored = |instance: &&Instance| {
             instance.json.expose()["attributes"][member.key].as_str().is_some_and(is_digest)
         };

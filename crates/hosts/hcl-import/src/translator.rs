@@ -137,7 +137,7 @@ pub(crate) fn site(name: &str) -> String {
 impl Translator<'_> {
     /// The file and line of a part of the current block.
     pub(crate) fn place(&self, span: Option<Range<usize>>) -> String {
-        self.current.map(|declared| place(declared, span)).unwrap_or_default()
+        self.current.map_or_default(|declared| place(declared, span))
     }
 
     /// Adds a warning about a part of the current block.

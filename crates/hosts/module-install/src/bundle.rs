@@ -266,7 +266,7 @@ impl Fetcher {
             directory,
             is_on_this_machine,
             passed: Vec::new(),
-            inputs: self.root.as_ref().map(|root| root.inputs.clone()).unwrap_or_default(),
+            inputs: self.root.as_ref().map_or_default(|root| root.inputs.clone()),
             dialect: Dialect::OpenTofu,
         };
         let mut remote = RemoteModules::new();

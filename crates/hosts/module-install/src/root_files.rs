@@ -75,11 +75,7 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
         bytes: 0,
         repository,
         outside_links: BTreeSet::new(),
-        ignored: root
-            .ancestors()
-            .find(|above| above.join(".git").exists())
-            .map(ignored_by_git)
-            .unwrap_or_default(),
+        ignored: root.ancestors().find(|above| above.join(".git").exists()).map_or_default(ignored_by_git),
         withheld: BTreeSet::new(),
         written_secrets: written_secrets(&root, &modules),
     };

@@ -20,5 +20,5 @@ pub fn policy_document(object: &StoredObject) -> Result<Option<Json>, Unreadable
 
 /// The properties of an object, its secrets left out; null if it is not one of the platform's.
 pub fn shown_properties(object: &StoredObject) -> Json {
-    Document::from_object(object).map(|document| document.without_secrets()).unwrap_or_default()
+    Document::from_object(object).map_or_default(|document| document.without_secrets())
 }

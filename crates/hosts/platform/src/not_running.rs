@@ -24,7 +24,7 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
         findings.warning(ErrorCode::InvalidValue, path, message);
     };
     let items = |name: &'static str| {
-        let all = properties.member(name).map(Node::items).unwrap_or_default();
+        let all = properties.member(name).map_or_default(Node::items);
         all.into_iter().enumerate().map(move |(index, item)| (Path::of([name]).index(index), item))
     };
     match type_name {

@@ -37,8 +37,8 @@ fn write_document(
         id: object.id.clone(),
         expected_version: Some(object.version),
         doc: encode_over(document, &object.doc),
-        keys: entry.map(|entry| entry.kind().build_unique_keys(properties)).unwrap_or_default(),
-        links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
+        keys: entry.map_or_default(|entry| entry.kind().build_unique_keys(properties)),
+        links: entry.map_or_default(|entry| entry.links(properties, &document.system)),
     })?;
     catalog.observer().changed(tx, catalog, key, object, &changed)?;
     Ok(changed)

@@ -417,7 +417,7 @@ impl ResourcePlugin for Hosted {
         let message = pb::CallLimitsRequest { resource_type: resource_type.to_string() };
         let send = async |mut client: Client, request| client.get_call_limits(request).await;
         let answered = self.call_within(self.supervisor.limits().validate, None, message, send).await;
-        let mut limits: CallLimits = answered.map(|(limits, _)| limits.into()).unwrap_or_default();
+        let mut limits: CallLimits = answered.map_or_default(|(limits, _)| limits.into());
         // The operator's settings override the plugin's.
         let set = self.supervisor.limits();
         limits.max_attempts = set.attempts.or(limits.max_attempts);

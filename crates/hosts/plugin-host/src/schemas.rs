@@ -236,7 +236,7 @@ impl SchemaPackages {
     /// Returns an evaluator in which an extract can import `@formae` and the packages with these names.
     pub fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder {
         let named = self.chosen().filter(|package| names.contains(&package.name));
-        let source = self.packages.first().map(|package| package.source.clone()).unwrap_or_default();
+        let source = self.packages.first().map_or_default(|package| package.source.clone());
         let named: Vec<_> =
             named.filter_map(|package| Some((package.name.as_str(), package.directory().ok()?))).collect();
         source.joined(named.iter().map(|(name, directory)| (*name, directory.as_path())))

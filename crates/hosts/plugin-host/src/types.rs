@@ -246,7 +246,7 @@ impl TypeRules for PluginTypeRules {
 
     /// Asks the hooks for the secrets in a declaration that the schema does not mark.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
-        self.hooks.map(|hooks| (hooks.sensitive)(&self.schema.type_name, properties)).unwrap_or_default()
+        self.hooks.map_or_default(|hooks| (hooks.sensitive)(&self.schema.type_name, properties))
     }
 
     /// The reason why the type cannot be used, if so.

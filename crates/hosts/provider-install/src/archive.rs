@@ -64,7 +64,8 @@ pub(crate) fn unzip_with(
 pub(crate) fn copy_directory(source: &Path, destination: &Path) -> io::Result<Files> {
     let mut files = Files::new();
     for (count, entry) in WalkDir::new(source).min_depth(1).into_iter().enumerate() {
-        let entry = entry.map_err(|error| error.into_io_error().expect("only a followed link can form a loop"))?;
+        let entry =
+            entry.map_err(|error| error.into_io_error().expect("only a followed link can form a loop"))?;
         if count == MAX_ENTRIES {
             return Err(too_many(MAX_ENTRIES));
         }

@@ -83,7 +83,7 @@ pub fn releases<'a>(
             modules.ok_or_else(|| web::invalid(&document, "the host has no module registry".to_owned()))?;
         let base = web::as_directory(web::join(&document, &modules)?);
         let listing = discovery.service(web, &document, web::join(&base, &format!("{module}/versions"))?);
-        let Listing { modules } = web.json(&listing).await?.map(|(body, _)| body).unwrap_or_default();
+        let Listing { modules } = web.json(&listing).await?.map_or_default(|(body, _)| body);
         let release = |VersionEntry { version: text }: VersionEntry| {
             let version = Version::parse(text.trim_start_matches('v')).ok()?;
             Some(Release {

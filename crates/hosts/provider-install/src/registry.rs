@@ -83,7 +83,7 @@ pub(crate) async fn versions(
     let base = web::as_directory(web::join(&document, &providers)?);
     let listing = web::join(&base, &format!("{}/{}/versions", address.namespace(), address.name()))?;
     let listing = discovery.service(web, &document, listing);
-    let Versions { versions, warnings } = web.json(&listing).await?.map(|(body, _)| body).unwrap_or_default();
+    let Versions { versions, warnings } = web.json(&listing).await?.map_or_default(|(body, _)| body);
     for warning in warnings.iter().flatten().take(MAX_WARNINGS) {
         let text: String = warning.chars().take(MAX_WARNING_CHARS).collect();
         web.notify(Notice::Warning { provider: address, text: &text });

@@ -26,7 +26,7 @@ struct DownloadLimits {
 }
 
 const DOCUMENT: DownloadLimits = DownloadLimits { max_body: 16 << 20, time: Duration::from_secs(60) };
-const ARCHIVE: DownloadLimits = DownloadLimits { max_body: 1 << 30, time: Duration::from_secs(60 * 60) };
+const ARCHIVE: DownloadLimits = DownloadLimits { max_body: 1 << 30, time: Duration::from_hours(1) };
 
 /// The client for registries and network mirrors.
 #[derive(Clone, Debug, Default)]

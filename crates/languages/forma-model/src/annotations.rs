@@ -170,7 +170,7 @@ fn steps(mut within: Option<&Expr>, path: &Path) -> Vec<Step> {
         };
         match segment {
             Segment::Key(key) => Step::Key(Arc::clone(key)),
-            Segment::Index(index) => Step::Element(*index, within.map(scalars).unwrap_or_default()),
+            Segment::Index(index) => Step::Element(*index, within.map_or_default(scalars)),
         }
     };
     path.segments().iter().map(step).collect()

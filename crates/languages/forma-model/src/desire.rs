@@ -165,7 +165,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
     };
     if !resource.lifecycle.is_empty() {
         let rules = catalog.get(&resource.type_name);
-        let abilities = rules.as_ref().map(|rules| rules.abilities()).unwrap_or_default();
+        let abilities = rules.as_ref().map_or_default(|rules| rules.abilities());
         let is_group = is_group(&resource.type_name, abilities);
         if is_group {
             desired.handling.awaited.clone_from(&resource.lifecycle.depends_on);

@@ -152,7 +152,7 @@ impl Forma {
     /// The flags of a resource, with those of its stack where it sets none.
     pub fn safeguards_of(&self, resource: &Resource) -> Safeguards {
         let stack = self.stacks.iter().find(|stack| stack.label == resource.stack);
-        resource.safeguards.or(stack.map(|stack| stack.safeguards).unwrap_or_default())
+        resource.safeguards.or(stack.map_or_default(|stack| stack.safeguards))
     }
 
     /// The stack that the outputs belong to: the first that has resources here, or else the first.

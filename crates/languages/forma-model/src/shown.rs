@@ -20,7 +20,7 @@ const ENCODED_OBJECT: &str = "ey";
 /// secret, and is written `${…}`.
 pub fn without_encoding(text: &str) -> Cow<'_, str> {
     rewritten(text, &|reference| {
-        let stack = reference.stack.as_ref().map(|stack| format!("{stack}/")).unwrap_or_default();
+        let stack = reference.stack.as_ref().map_or_default(|stack| format!("{stack}/"));
         format!("{stack}{}{}", reference.label.as_deref().unwrap_or_default(), property(reference))
     })
 }

@@ -123,7 +123,7 @@ impl Builder {
 
     /// The start of the innermost open collection.
     pub(crate) fn open_span(&self) -> Span {
-        self.frames.last().map(|frame| frame.start).unwrap_or_default()
+        self.frames.last().map_or_default(|frame| frame.start)
     }
 
     pub(crate) fn open_object(&mut self, start: Span) -> Result<(), LimitExceeded> {

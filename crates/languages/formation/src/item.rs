@@ -32,12 +32,12 @@ impl<'a> Item<'a> {
     }
 
     pub(crate) fn span(self) -> Span {
-        self.node.map(|node| node.span).unwrap_or_default()
+        self.node.map_or_default(|node| node.span)
     }
 
     /// The span of its name, where it has one.
     pub(crate) fn key_span(self) -> Span {
-        self.node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default()
+        self.node.map_or_default(|node| node.key.unwrap_or(node.span))
     }
 }
 

@@ -38,7 +38,7 @@ impl ExpressionSite<'_> {
     }
 
     pub(crate) fn span(&self) -> Span {
-        self.node.map(|node| node.span).unwrap_or_default()
+        self.node.map_or_default(|node| node.span)
     }
 
     /// The span of the expression's text, where it is known, not of the object around it.

@@ -102,7 +102,7 @@ async fn a_call_that_never_ends_is_given_up() {
     let began = Instant::now();
     let report = run(&fixture.plugin, &[case]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::ProgressEnds]), "{report}");
-    assert!(began.elapsed() < Duration::from_secs(1_200), "its patience is for all polls together");
+    assert!(began.elapsed() < Duration::from_mins(20), "its patience is for all polls together");
     assert_eq!(fixture.cloud.snapshot().objects.len(), 0, "what it made on the way is deleted");
 }
 

@@ -83,7 +83,7 @@ impl Runtime {
         let RuntimeParts { control, store, key, owner, http, variables } = parts;
         let reader = store.reader();
         let directory = Arc::new(PlatformDirectory(Platform::new(store.clone(), key.clone())));
-        let allowed = variables(egress::ALLOWED_HOSTS).map(Secret::into_exposed).unwrap_or_default();
+        let allowed = variables(egress::ALLOWED_HOSTS).map_or_default(Secret::into_exposed);
         let egress = egress::Egress::new(http, &allowed, control.clone());
         Arc::new_cyclic(|this| Self {
             authenticator: Authenticator::new(reader.clone(), key.clone(), directory),

@@ -137,8 +137,7 @@ impl Extension for Served {
         request: formwork_server::Call,
     ) -> BoxFuture<'static, Result<Reply, Refusal>> {
         let runtime = self.runtime();
-        let causes =
-            request.principal.as_ref().map(|principal| principal.via.causes.clone()).unwrap_or_default();
+        let causes = request.principal.as_ref().map_or_default(|principal| principal.via.causes.clone());
         let answering =
             async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
         Box::pin(crate::causes::scope(causes, answering))

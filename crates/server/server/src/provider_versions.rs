@@ -15,7 +15,7 @@ pub(crate) fn read(headers: &HeaderMap) -> ProviderVersions {
         Query::parse_any(&uri).ok()
     };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-+".contains(&byte);
-    let mut versions = parsed().map(Query::into_values).unwrap_or_default();
+    let mut versions = parsed().map_or_default(Query::into_values);
     versions
         .retain(|_, version| (1..=LONGEST_VERSION).contains(&version.len()) && version.bytes().all(is_plain));
     versions

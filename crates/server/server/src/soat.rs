@@ -32,7 +32,7 @@ async fn translate(mut request: Request, next: Next) -> Response {
 
 /// The segments of a path below `/api/v1`.
 fn segments(path: &str) -> Vec<&str> {
-    path.strip_prefix("/api/v1/").map(|rest| rest.split('/').collect()).unwrap_or_default()
+    path.strip_prefix("/api/v1/").map_or_default(|rest| rest.split('/').collect())
 }
 
 /// The address that answers a request below the prefix. The console, sign-on and metrics are not SOAT's.

@@ -134,8 +134,8 @@ pub(crate) fn forma_graph(graph: &control::FormaGraph) -> wire::Graph {
         resource_type: node.type_name.clone(),
     };
     let edge = |edge: &control::FormaEdge| wire::GraphEdge {
-        from: graph.nodes.get(edge.from).map(id).unwrap_or_default(),
-        to: graph.nodes.get(edge.to).map(id).unwrap_or_default(),
+        from: graph.nodes.get(edge.from).map_or_default(id),
+        to: graph.nodes.get(edge.to).map_or_default(id),
         kind: Some(edge.kind.as_str().to_owned()),
     };
     wire::Graph {
@@ -219,7 +219,7 @@ fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::Plan
         physical_resource_id: change.physical_resource_id.map(|id| id.to_string()),
         diff: change.diff.map(|diff| wire::PlanDiff { desired: diff.desired, current: diff.current }),
         drift: change.drift,
-        cause: change.cause.as_ref().map(cause).unwrap_or_default(),
+        cause: change.cause.as_ref().map_or_default(cause),
         place: change.place.as_ref().map(Into::into),
     }
 }

@@ -77,10 +77,8 @@ impl CompletionContext<'_> {
             resolver.sources.search(self.typed, &addresses).into_iter().zip(0..).collect();
         for import in &imports {
             let DeclarationKind::Import(at) = import.kind else { continue };
-            let classes = resolver
-                .imported(module, at)
-                .map(|imported| resolver.types_of(&imported, None))
-                .unwrap_or_default();
+            let classes =
+                resolver.imported(module, at).map_or_default(|imported| resolver.types_of(&imported, None));
             let qualifier = format!("{}.", module.source(import.span()));
             let address = module.ast().constant(module.ast()[module.root().imports][at].uri);
             let is_found = address.is_some_and(|address| found.contains_key(address));

@@ -57,10 +57,9 @@ impl Resolver<'_> {
             Some(parent @ Node::Property(_)) => {
                 self.required_type(&Declaration::new(module, DeclarationKind::Node(parent)))
             }
-            Some(Node::Method(method)) => ast[method]
-                .return_type
-                .map(|written| self.resolve_type(module, written, &[]))
-                .unwrap_or_default(),
+            Some(Node::Method(method)) => {
+                ast[method].return_type.map_or_default(|written| self.resolve_type(module, written, &[]))
+            }
             Some(parent @ Node::Member(body, _)) => match parent.member(ast) {
                 Some(ObjectMemberKind::Entry { key, .. }) if key == id => {
                     // `true` selects the type of the keys.

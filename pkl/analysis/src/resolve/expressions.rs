@@ -61,7 +61,7 @@ impl Resolver<'_> {
             E::New { body, .. } | E::Amend { body, .. } => self.object(module, body),
             E::Import { uri, .. } => {
                 let imported = ast.constant(uri).and_then(|address| self.import(module, address));
-                imported.map(|target| Type::plain(&target, None)).unwrap_or_default()
+                imported.map_or_default(|target| Type::plain(&target, None))
             }
         })
     }
@@ -72,7 +72,7 @@ impl Resolver<'_> {
         let ast = method.module.ast();
         let Some(Node::Method(id)) = method.node() else { return Type::Unknown };
         let Some(written) = ast[id].return_type else {
-            return ast[id].body.map(|body| self.type_of(module, body)).unwrap_or_default();
+            return ast[id].body.map_or_default(|body| self.type_of(module, body));
         };
         // The method's own type parameters start as unknown, and are inferred from the arguments.
         let mut bindings = super::types::bind(module, ast[id].type_params, &[]).to_vec();

@@ -85,7 +85,7 @@ impl Resolver<'_> {
                 None => self.built_in(module, "Typed"),
             },
             _ if module.base().is_none() => self.built_in(module, "Module"),
-            _ => self.module_base(module).map(|base| Type::plain(&base, None)).unwrap_or_default(),
+            _ => self.module_base(module).map_or_default(|base| Type::plain(&base, None)),
         }
     }
 
@@ -171,7 +171,7 @@ impl Resolver<'_> {
         }
         let overridden = self.overridden(property);
         let typed = overridden.iter().find(|declaration| declaration.is_typed()).or(overridden.first());
-        typed.map(|declaration| self.value_of(declaration)).unwrap_or_default()
+        typed.map_or_default(|declaration| self.value_of(declaration))
     }
 
     /// The type of the value that a name stands for.
@@ -194,7 +194,7 @@ impl Resolver<'_> {
                             self.type_of(module, value).or_else(|| self.required_type(declaration))
                         }
                         PropertyValue::Bodies(bodies) => {
-                            ast[bodies].last().map(|body| self.object(module, *body)).unwrap_or_default()
+                            ast[bodies].last().map_or_default(|body| self.object(module, *body))
                         }
                     }
                 })

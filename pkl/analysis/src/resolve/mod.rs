@@ -83,9 +83,7 @@ impl Type {
     pub(crate) fn amended(&self) -> Self {
         match self {
             Self::Nullable(inner) | Self::Function(_, inner) => inner.amended(),
-            Self::Union(members, Some(default)) => {
-                members.get(*default).map(Self::amended).unwrap_or_default()
-            }
+            Self::Union(members, Some(default)) => members.get(*default).map_or_default(Self::amended),
             other => other.clone(),
         }
     }
@@ -174,7 +172,7 @@ impl DeclarationKind {
                 import.alias
             }
         };
-        name.map(|name| name.span).unwrap_or_default()
+        name.map_or_default(|name| name.span)
     }
 }
 
@@ -234,7 +232,7 @@ impl<'a> Resolver<'a> {
                 _ => None,
             }
         });
-        class.map(|id| Type::plain(&base, Some(id))).unwrap_or_default()
+        class.map_or_default(|id| Type::plain(&base, Some(id)))
     }
 
     /// Runs a query, unless it depends on itself or takes too long.

@@ -59,8 +59,7 @@ impl Resolver<'_> {
     /// The public declarations of `pkl:base`.
     pub(super) fn base_declarations(&self, module: &Module, wanted: NameFilter<'_>) -> Vec<Declaration> {
         self.import(module, "pkl:base")
-            .map(|base| Self::public_declarations(&base, Node::Module, wanted))
-            .unwrap_or_default()
+            .map_or_default(|base| Self::public_declarations(&base, Node::Module, wanted))
     }
 
     /// Everything that a name at a node may refer to, in the order in which Pkl looks.
@@ -96,7 +95,7 @@ impl Resolver<'_> {
     pub(crate) fn super_at(&self, module: &Rc<Module>, node: Node) -> Type {
         let holder = scopes(module, node)
             .find(|(_, scope)| matches!(scope, Node::Module | Node::Class(_) | Node::Body(_)));
-        holder.map(|(_, holder)| self.superclass(module, holder, &[])).unwrap_or_default()
+        holder.map_or_default(|(_, holder)| self.superclass(module, holder, &[]))
     }
 
     /// Finds the declaration of the name that an expression reads or calls.

@@ -48,8 +48,7 @@ impl Resolver<'_> {
                         return bound.clone();
                     }
                     self.type_named(module, &ast[name])
-                        .map(|declaration| self.instance(&declaration, all(args)))
-                        .unwrap_or_default()
+                        .map_or_default(|declaration| self.instance(&declaration, all(args)))
                 }
             }
         })
@@ -60,7 +59,7 @@ impl Resolver<'_> {
         let module = &declaration.module;
         match declaration.kind {
             DeclarationKind::Import(at) => {
-                self.imported(module, at).map(|imported| Type::plain(&imported, None)).unwrap_or_default()
+                self.imported(module, at).map_or_default(|imported| Type::plain(&imported, None))
             }
             DeclarationKind::Node(Node::Module) => Type::plain(module, None),
             DeclarationKind::Node(Node::Class(id)) => Type::Class(Rc::clone(module), Some(id), arguments),
@@ -95,9 +94,8 @@ impl Resolver<'_> {
                     found.extend(self.base_declarations(module, wanted).into_iter().filter(is_type));
                 }
                 if wanted.is_none() || found.is_empty() {
-                    found.extend(
-                        self.module_base(module).map(|base| self.types_of(&base, wanted)).unwrap_or_default(),
-                    );
+                    found
+                        .extend(self.module_base(module).map_or_default(|base| self.types_of(&base, wanted)));
                 }
                 found
             }
@@ -108,7 +106,7 @@ impl Resolver<'_> {
                         DeclarationKind::Import(at) => self.imported(module, at),
                         _ => None,
                     });
-                imported.map(|imported| self.types_of(&imported, wanted)).unwrap_or_default()
+                imported.map_or_default(|imported| self.types_of(&imported, wanted))
             }
             _ => Vec::new(),
         }

@@ -223,8 +223,7 @@ impl BodyBuilder<'_> {
                 let condition = self.lowerer.expr(condition);
                 let ast = self.lowerer.cx.ast;
                 let then = self.ops(ast[then].members, iteration);
-                let otherwise =
-                    otherwise.map(|body| self.ops(ast[body].members, iteration)).unwrap_or_default();
+                let otherwise = otherwise.map_or_default(|body| self.ops(ast[body].members, iteration));
                 Op::When { condition, then, otherwise }
             }
             ObjectMemberKind::For { variables, iterable, body } => {

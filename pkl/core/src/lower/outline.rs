@@ -60,7 +60,7 @@ pub(super) struct Signature {
 impl Outline {
     /// The outline of a tree.
     pub(crate) fn from_ast(ast: &Ast, root: ast::Module, interner: &Interner) -> Self {
-        let name = root.decl.map(|decl| &ast[decl.name]).unwrap_or_default();
+        let name = root.decl.map_or_default(|decl| &ast[decl.name]);
         let name: Vec<Arc<str>> = name.iter().map(|part| interner.text(part.symbol)).collect();
         let link = |base: ast::ModuleBase| ModuleLink {
             extends: base.kind == ModuleBaseKind::Extends,
@@ -69,7 +69,7 @@ impl Outline {
         };
         Self {
             name: (!name.is_empty()).then(|| name.join(".")),
-            modifiers: root.decl.map(|decl| ast.modifier_set(decl.modifiers)).unwrap_or_default(),
+            modifiers: root.decl.map_or_default(|decl| ast.modifier_set(decl.modifiers)),
             span: root.decl.map_or(root.span, |decl| decl.span),
             link: root.decl.and_then(|decl| decl.base).map(link),
             orphan: super::parents::orphan(ast, root),
@@ -147,7 +147,7 @@ impl Declaration {
 
     /// The members of a class.
     pub(super) fn of_class(ast: &Ast, class: ast::ClassId) -> Vec<Self> {
-        let members = ast[class].body.map(|body| &ast[body.members]).unwrap_or_default();
+        let members = ast[class].body.map_or_default(|body| &ast[body.members]);
         let declared = |member: &ast::ClassMember| match *member {
             ast::ClassMember::Property(id) => Self::from_member(ast, ModuleMember::Property(id)),
             ast::ClassMember::Method(id) => Self::from_member(ast, ModuleMember::Method(id)),

@@ -61,7 +61,7 @@ fn rank(ast: &Ast, root: ast::Module, start: u32) -> (u8, u32, u8) {
     for member in &ast[root.members] {
         match *member {
             ModuleMember::Class(id) if holds(ast[id].span) => {
-                let members = ast[id].body.map(|body| &ast[body.members]).unwrap_or_default();
+                let members = ast[id].body.map_or_default(|body| &ast[body.members]);
                 let in_method = members
                     .iter()
                     .any(|member| matches!(*member, ClassMember::Method(id) if holds(ast[id].span)));

@@ -173,8 +173,8 @@ mod tests {
     fn cube_roots_of_cubes_are_exact() {
         for root in 1_i32..1_000 {
             let root = f64::from(root);
-            assert!(cube_root(root * root * root).to_bits() == root.to_bits());
-            assert!(cube_root(-root * root * root).to_bits() == (-root).to_bits());
+            assert_eq!(cube_root(root * root * root).to_bits(), root.to_bits());
+            assert_eq!(cube_root(-root * root * root).to_bits(), (-root).to_bits());
         }
     }
 

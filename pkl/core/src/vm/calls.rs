@@ -172,7 +172,7 @@ impl<'ir> Vm<'ir> {
         if let (Value::Function(function), MethodKind::External) = (this, method.kind)
             && method.name == self.words.apply
         {
-            let args = Arguments::from_slice_copy(&self.stack[base..]);
+            let args = Arguments::from(&self.stack[base..]);
             self.stack.truncate(base);
             return self.apply(Value::Function(function), &args);
         }
@@ -213,7 +213,7 @@ impl<'ir> Vm<'ir> {
                     [] => self.run_native(native, method.name, this, &[]),
                     [only] => self.run_native(native, method.name, this, &[only]),
                     ref several => {
-                        let args = Arguments::from_slice_copy(several);
+                        let args = Arguments::from(several);
                         self.run_native(native, method.name, this, &args)
                     }
                 };
@@ -369,7 +369,7 @@ impl<'ir> Vm<'ir> {
                     parent = self.check_and_apply(base, args)?;
                 }
                 // If this function was itself such a result, the body's parameters are the first call's arguments.
-                let earlier = arguments.map(|id| Arguments::from_slice_copy(self.heap.env_values(id)));
+                let earlier = arguments.map(|id| Arguments::from(self.heap.env_values(id)));
                 let args = earlier.as_deref().unwrap_or(args);
                 let base = self.stack.len();
                 if let Some(locals) = locals {

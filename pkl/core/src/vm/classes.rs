@@ -265,7 +265,7 @@ impl<'ir> Vm<'ir> {
             if before == now {
                 continue;
             }
-            let name = member.name.map(|name| self.text_of(name)).unwrap_or_default();
+            let name = member.name.map_or_default(|name| self.text_of(name));
             let owner = self.class_name(inherited.class);
             let word = kind.as_str();
             let message = if before {

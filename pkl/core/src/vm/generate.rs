@@ -154,7 +154,7 @@ impl<'ir> Vm<'ir> {
         if building.property_keys.contains(&key) {
             let name = match key {
                 PropertyKey::Named(name) => self.text_of(name),
-                PropertyKey::Local(_) => slot.member.name.map(|name| self.text_of(name)).unwrap_or_default(),
+                PropertyKey::Local(_) => slot.member.name.map_or_default(|name| self.text_of(name)),
             };
             return Err(duplicate(&name));
         }

@@ -524,7 +524,7 @@ impl<'ir> Vm<'ir> {
 
     /// The error for reading a property that has neither a value nor a default.
     pub(crate) fn undefined(&self, member: &'ir Member, this: Value) -> Failure {
-        let name = member.name.map(|name| self.text_of(name)).unwrap_or_default();
+        let name = member.name.map_or_default(|name| self.text_of(name));
         let message = format!("Tried to read property `{name}` but its value is undefined.");
         let mut error =
             Raised::new(ErrorCode::UndefinedValue, message).with_detail(Detail::UndefinedProperty { name });

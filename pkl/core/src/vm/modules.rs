@@ -288,7 +288,7 @@ impl<'ir> Vm<'ir> {
         state.definer = Some(object);
         check_amending(ir)?;
         self.check_instantiable(class).map_err(|error| {
-            let span = ir.link.as_ref().map(|link| link.span).unwrap_or_default();
+            let span = ir.link.as_ref().map_or_default(|link| link.span);
             error.locate(ir.id, span).leave(|| ir.name.to_string())
         })?;
         // Install the module's properties over the inherited ones.
@@ -307,7 +307,7 @@ impl<'ir> Vm<'ir> {
                 self.check_assignable(class, name, amends).map_err(leave)?;
             }
             if !seen.insert(key) {
-                let name = member.name.map(|name| self.text_of(name)).unwrap_or_default();
+                let name = member.name.map_or_default(|name| self.text_of(name));
                 return Err(leave(super::amend::duplicate(&name)));
             }
             self.put_property(object, key, super::amend::slot(member, object, None));

@@ -90,7 +90,7 @@ impl Vm<'_> {
                 Some(value) => Ok(value),
                 None => {
                     let items = self.heap.object(object).items;
-                    let keys = items.map(|items| self.heap.items(items).keys.clone()).unwrap_or_default();
+                    let keys = items.map_or_default(|items| self.heap.items(items).keys.clone());
                     Err(self.unknown_key_of(&keys, key)?)
                 }
             },

@@ -55,7 +55,7 @@ fn comments(source: &str) -> Vec<(String, String, String)> {
         let moves = before.iter().chain(&after).any(in_import);
         let near = |place: Option<usize>| {
             // A doc comment gets a space after its slashes.
-            let text = if moves { "" } else { place.map(text).unwrap_or_default() };
+            let text = if moves { "" } else { place.map_or_default(text) };
             text.trim_start_matches("///").trim_start().to_owned()
         };
         comments.push((text(index).to_owned(), near(before), near(after)));

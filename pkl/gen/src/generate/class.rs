@@ -45,7 +45,7 @@ impl Generator<'_> {
         }
         text.push_str(" {\n");
         let mut scope = Scope::new(ScopeKind::Class);
-        scope.inherited = parent.map(|parent| self.members_of(parent)).unwrap_or_default();
+        scope.inherited = parent.map_or_default(|parent| self.members_of(parent));
         self.class_limit = id;
         let class = Class { parent, is_abstract, is_open, ..Class::default() };
         let (class, body) = self.within(scope, |this| this.class_body(class));
@@ -61,7 +61,7 @@ impl Generator<'_> {
 
     fn class_body(&mut self, mut class: Class) -> (Class, String) {
         let mut text = String::new();
-        let inherited = class.parent.map(|parent| self.properties_of(parent)).unwrap_or_default();
+        let inherited = class.parent.map_or_default(|parent| self.properties_of(parent));
         self.several(0, 6, |this, _| {
             let overridden = !inherited.is_empty() && this.choices.chance(40);
             let property = if overridden {

@@ -149,7 +149,7 @@ impl Lexer<'_> {
     fn invalid_escape(&mut self, start: usize, pounds: usize) -> TokenKind {
         let found = self.peek_char();
         self.position += found.map_or(0, char::len_utf8);
-        let shown = found.map(String::from).unwrap_or_default();
+        let shown = found.map_or_default(String::from);
         let escape = |name: &str| format!("\\{}{name}", "#".repeat(pounds.min(64)));
         let valid = ["n", "r", "t", "\"", "\\"].map(|name| format!("  {}", escape(name))).concat();
         let message = format!(

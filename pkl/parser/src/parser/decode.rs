@@ -95,7 +95,7 @@ mod tests {
         for escape in escapes {
             decoded.push_unicode_escape(Span::empty(0), escape);
         }
-        decoded.take().map(|(_, text)| text).unwrap_or_default()
+        decoded.take().map_or_default(|(_, text)| text)
     }
 
     #[test]

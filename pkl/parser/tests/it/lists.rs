@@ -44,7 +44,7 @@ pub(crate) fn all() -> Vec<Case> {
         let list = path.file_stem().expect("a list has a name").to_string_lossy().into_owned();
         let text = fs::read_to_string(&path).expect("a list can be read");
         let lines: Vec<&str> = text.split('\n').collect();
-        for pair in lines.chunks_exact(2) {
+        for pair in lines.as_chunks::<2>().0 {
             let verdict = pair[1].strip_prefix("    ").unwrap_or_else(|| panic!("{list}: {}", pair[1]));
             cases.push(Case {
                 list: list.clone(),

@@ -31,7 +31,10 @@ pub(super) fn collect_files(
     let mut files = BTreeMap::new();
     let mut bytes = 0_u64;
     for entry in WalkDir::new(root).min_depth(1) {
-        let entry = entry.map_err(|error| { let at = error.path().unwrap_or(root).to_owned(); unreadable(&at, error.into_io_error().expect("only a followed link can form a loop")) })?;
+        let entry = entry.map_err(|error| {
+            let at = error.path().unwrap_or(root).to_owned();
+            unreadable(&at, error.into_io_error().expect("only a followed link can form a loop"))
+        })?;
         let path = entry.path();
         if entry.file_type().is_dir() && entry.depth() > MAX_DEPTH {
             return Err(PublishError::TooMany);

@@ -127,7 +127,7 @@ pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Optio
         session.get("/apis").await.map_err(|failure| Failure { cause: Cause::Unavailable, ..failure })?;
     let Some(groups) = groups["groups"].as_array() else { return Err(unserved) };
     let group = groups.iter().find(|group| group["name"] == group_of(&identity.api_version));
-    for version in group.map(|group| items(&group["versions"])).unwrap_or_default() {
+    for version in group.map_or_default(|group| items(&group["versions"])) {
         match find_in_version(session, &identity.clone().in_version(version["groupVersion"].as_str())).await {
             Err(failure) if failure.cause == Cause::NoKind => {}
             other => return other,

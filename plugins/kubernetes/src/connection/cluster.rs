@@ -71,7 +71,7 @@ impl Cluster {
     /// Obtains the credentials, running a credential program if necessary, and builds the client.
     pub(super) async fn connect(mut config: Config) -> Result<Self, Failure> {
         let url = &config.cluster_url;
-        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        let port = url.port().map_or_default(|port| format!(":{port}"));
         let host = format!("{}{port}", url.host().unwrap_or_default());
         let user = &mut config.auth_info;
         let mut identity = tls::identity_of(user)?;
@@ -273,7 +273,7 @@ fn transport_failure(error: &kube::Error, host: &str) -> Failure {
     if let Some(error) = chain().find_map(|error| error.downcast_ref::<AuthError>()) {
         return no_credentials(error);
     }
-    let reason = chain().last().map(ToString::to_string).unwrap_or_default();
+    let reason = chain().last().map_or_default(ToString::to_string);
     // Unless the error arose while connecting, the server may have received the request.
     let mut transport = chain().filter_map(|error| error.downcast_ref::<hyper_util::client::legacy::Error>());
     if !transport.any(hyper_util::client::legacy::Error::is_connect) {

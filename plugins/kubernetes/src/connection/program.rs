@@ -34,7 +34,7 @@ pub(super) async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
     let name = exec.command.as_deref().ok_or_else(|| failed("the credential program has no `command`"))?;
     let (child, _temporary) = confinement::spawn(&mut command(name, exec)).map_err(|error| {
         let hint = if error.kind() == io::ErrorKind::NotFound { exec.install_hint.as_deref() } else { None };
-        let hint = hint.map(|hint| format!(". {}", hint.trim())).unwrap_or_default();
+        let hint = hint.map_or_default(|hint| format!(". {}", hint.trim()));
         failed(format!("cannot start the credential program `{name}`: {error}{hint}"))
     })?;
     let finished = finish(name, child).await;

@@ -318,7 +318,7 @@ mod tests {
             let file = home.path().join(name);
             std::fs::write(&file, json!({ "users": [{ "name": "u", "user": user }] }).to_string())
                 .expect("written");
-            merged(&[file], &host).err().map(|failure| failure.to_string()).unwrap_or_default()
+            merged(&[file], &host).err().map_or_default(|failure| failure.to_string())
         };
         assert_eq!(refusal("kubeconfig", json!({ "tokenFile": "token" })), "");
         for (name, user) in [

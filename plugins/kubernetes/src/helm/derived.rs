@@ -213,8 +213,7 @@ pub(super) fn complete(
         digests.push(sha256_hex(&value));
     }
     let issuers = |(entry, value): (&Entry, &String)| {
-        let keys =
-            entry.pattern.as_ref().map(|pattern| Keys::from_pattern(pattern, value)).unwrap_or_default();
+        let keys = entry.pattern.as_ref().map_or_default(|pattern| Keys::from_pattern(pattern, value));
         (entry.group, keys.issuers_among(&authorities))
     };
     let signed: Vec<_> = entries.iter().zip(values).map(issuers).collect();

@@ -27,8 +27,7 @@ pub struct Remote {
 impl Remote {
     /// Its key in the lock.
     pub fn key(&self) -> String {
-        let constraint =
-            self.constraint.as_ref().map(|constraint| format!("@{constraint}")).unwrap_or_default();
+        let constraint = self.constraint.as_ref().map_or_default(|constraint| format!("@{constraint}"));
         self.address() + &constraint
     }
 

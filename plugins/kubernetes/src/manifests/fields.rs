@@ -45,7 +45,7 @@ impl Checker {
                 self.mistakes.push(format!("`{path}` {}", lacking(&other.minors, self.minor)));
             } else {
                 let hint = Suggest::default().hint(name, class.fields_in(self.minor).map(|field| field.name));
-                let hint = hint.map(|hint| format!(": {hint}")).unwrap_or_default();
+                let hint = hint.map_or_default(|hint| format!(": {hint}"));
                 self.mistakes.push(format!("unknown field `{path}`{hint}"));
             }
         }

@@ -21,7 +21,7 @@ pub(super) const WAIT_ANNOTATION: &str = "formwork/wait";
 const TIMEOUT_ANNOTATION: &str = "formwork/timeout";
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
-const LONGEST_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+const LONGEST_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// A declaration, ready to be applied.
 #[derive(Clone)]

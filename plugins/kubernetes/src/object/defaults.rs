@@ -94,7 +94,7 @@ pub(super) fn is_default(path: &[&str], value: &Json, parent: &Map<String, Json>
         ("spec", "completions" | "parallelism") => {
             ["completions", "parallelism"].iter().all(|key| parent.get(*key).is_some_and(|count| count == 1))
         }
-        (_, "imagePullPolicy") => value == pull_policy(parent.get("image").map(text).unwrap_or_default()),
+        (_, "imagePullPolicy") => value == pull_policy(parent.get("image").map_or_default(text)),
         _ => DEFAULTS.iter().any(|(parents, field, default)| {
             *field == name
                 && parents.split(' ').any(|candidate| candidate == within)

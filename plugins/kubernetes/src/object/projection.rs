@@ -137,7 +137,7 @@ impl Projection {
         path: &mut Vec<&'a str>,
     ) -> Vec<Json> {
         let selectors: Vec<_> = nodes.keys().filter_map(|key| Some((key, Selector::parse(key)?))).collect();
-        let prior = guide.prior.map(items).unwrap_or_default();
+        let prior = guide.prior.map_or_default(items);
         let mut shown = Vec::new();
         // Whether the prior item at an index is still in the live list.
         let is_left = |index: usize| {

@@ -164,7 +164,7 @@ fn pod(live: &Json) -> Readiness {
         "Failed" => Failed(trouble.unwrap_or_else(|| "the pod failed".to_owned())),
         _ => Waiting(format!(
             "waiting for the pod to run{}",
-            trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default()
+            trouble.map_or_default(|trouble| format!(": {trouble}"))
         )),
     }
 }

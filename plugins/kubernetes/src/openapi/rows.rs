@@ -220,7 +220,7 @@ mod tests {
     fn the_committed_table_is_written_as_it_is_read() {
         let text = include_str!("../../table/api.tsv");
         let (_, rest) = text.split_once('\n').expect("a first line");
-        assert!(Rows::before(text, MINORS.end() + 1).expect("it is valid").text() == rest);
+        assert_eq!(Rows::before(text, MINORS.end() + 1).expect("it is valid").text(), rest);
         assert!(!Rows::before(text, 36).expect("it is valid").text().contains("MutatingAdmissionPolicy"));
     }
 }

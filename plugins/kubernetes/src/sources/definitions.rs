@@ -96,7 +96,7 @@ pub(super) fn settle(
     let mut hidden_versions = BTreeSet::new();
     // If the rendering lacks CRDs that the stack has installed, the chart may have dropped them because it saw their
     // kinds. Render it again with their API versions hidden, and take that result if it brings a CRD back.
-    let dropped = installed - &outcome.as_ref().map(defined).unwrap_or_default();
+    let dropped = installed - &outcome.as_ref().map_or_default(defined);
     if !dropped.is_empty() {
         let versions = api_versions(&dropped);
         let mut narrower = capabilities.clone();

@@ -36,7 +36,7 @@ struct Rule {
 
 /// Applies the rules of a source to its objects, in order. Returns the mistakes in them.
 pub(super) fn apply(objects: &mut [Object], request: &Request<'_>, leaves: &mut Leaves) -> Vec<Diagnostic> {
-    let rules = request.settings.at(&Path::of(["rules"])).map(|value| leaves.hide(value)).unwrap_or_default();
+    let rules = request.settings.at(&Path::of(["rules"])).map_or_default(|value| leaves.hide(value));
     let mut mistakes = Vec::new();
     for (index, rule) in rules.as_array().into_iter().flatten().enumerate() {
         let rule = Rule::deserialize(rule).map_err(|_| error(&[], "This is not a `sources.Rule`"));

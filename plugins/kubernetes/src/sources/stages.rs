@@ -105,8 +105,7 @@ impl Source<'_> {
         for Answer { address, .. } in
             answers.iter().rev().filter(|answer| answer.found.is_empty()).take(MAX_NOTES)
         {
-            let place =
-                self.places.borrow().get(address).map(|place| format!(" at {place}")).unwrap_or_default();
+            let place = self.places.borrow().get(address).map_or_default(|place| format!(" at {place}"));
             error.notes.push(format!("`lookup`{place} found nothing for {}", address.shown()));
         }
         let Ok(placeholder) = self.placeholder(&needs.name) else { return Err(errors) };

@@ -96,7 +96,7 @@ impl Argument {
             Mode::InOut => "INOUT ",
             Mode::Variadic => "VARIADIC ",
         };
-        let name = self.name.as_ref().map(|name| format!("{} ", name.quoted())).unwrap_or_default();
+        let name = self.name.as_ref().map_or_default(|name| format!("{} ", name.quoted()));
         let default = self.default.as_ref().map(|default| format!(" DEFAULT {}", default.sql()));
         format!("{mode}{name}{kind}{}", default.unwrap_or_default())
     }

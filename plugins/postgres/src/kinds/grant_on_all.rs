@@ -308,8 +308,7 @@ impl Kind for GrantOnAll {
         let model = known.first().copied();
         let letter = found.kind.letter();
         let objects = found.objects(session).await?;
-        let expected =
-            model.map(PrivilegeSet::of_model).unwrap_or_default().expanded(session, letter).await?;
+        let expected = model.map_or_default(PrivilegeSet::of_model).expanded(session, letter).await?;
         let highest = objects.iter().map(|object| u64::from(object.oid)).max().unwrap_or(0);
         // Only a response has an `id`. Any other model is the declaration that is being written.
         let newest = match model {

@@ -118,7 +118,7 @@ async fn defaults(session: &mut ProviderSession, choice: &MemberChoice, state: &
         session.validate(&config).await?;
         session.plan(&Object::default(), config).await
     };
-    planned.await.map(|planned| planned.object.state).unwrap_or_default()
+    planned.await.map_or_default(|planned| planned.object.state)
 }
 
 /// The provider's response to one proposed configuration.

@@ -72,8 +72,7 @@ impl Bridge {
             let listings = listings.lock();
             let later = listings
                 .get(&key)
-                .map(|listing| listing.range::<NativeId, _>((start, Bound::Unbounded)))
-                .unwrap_or_default();
+                .map_or_default(|listing| listing.range::<NativeId, _>((start, Bound::Unbounded)));
             later.take(size + 1).map(|(id, spelled)| (id.clone(), spelled.clone())).collect()
         };
         let next = (page.len() > size).then(|| page[size - 1].0.to_string());

@@ -29,7 +29,7 @@ use std::time::Duration;
 /// The version of Terraform whose behaviour the bridge has. Providers turn features on by it.
 const TERRAFORM_VERSION: &str = "1.11.5";
 /// The least time that a provider gets to configure itself. That of Azure allows itself as much to register services.
-const CONFIGURE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const CONFIGURE_TIMEOUT: Duration = Duration::from_mins(30);
 /// The most variables that a warning names.
 const MAX_NAMED: usize = 8;
 

@@ -88,15 +88,15 @@ mod tests {
     #[test]
     fn only_the_declared_name_in_its_own_attribute_becomes_the_path() {
         let declared = object([("source", "a.zip"), ("key", "a.zip")]);
-        assert!(*copies().with_paths(&declared) == object([("source", "/copy/a.zip"), ("key", "a.zip")]));
+        assert_eq!(*copies().with_paths(&declared), object([("source", "/copy/a.zip"), ("key", "a.zip")]));
         let earlier = object([("source", "old.zip"), ("key", "a.zip")]);
-        assert!(*copies().with_paths(&earlier) == earlier);
+        assert_eq!(*copies().with_paths(&earlier), earlier);
     }
 
     #[test]
     fn no_answer_keeps_the_path() {
         let mut answer = object([("source", "/copy/a.zip"), ("note", "from /copy/a.zip")]);
         copies().restore_names(&mut answer);
-        assert!(answer == object([("source", "a.zip"), ("note", "from a.zip")]));
+        assert_eq!(answer, object([("source", "a.zip"), ("note", "from a.zip")]));
     }
 }

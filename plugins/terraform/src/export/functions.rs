@@ -54,7 +54,7 @@ pub(super) fn translated(term: &Term, operands: &[Option<TypedCode>]) -> Option<
 /// The call of the function of Terraform that gives `value` for these arguments.
 fn call(function: Function, mut arguments: Vec<TypedCode>, value: Json) -> Option<TypedCode> {
     let subject = arguments.first()?.value.as_str().unwrap_or_default().to_owned();
-    let operand = arguments.get(1).map(|argument| argument.value.clone()).unwrap_or_default();
+    let operand = arguments.get(1).map_or_default(|argument| argument.value.clone());
     let pattern = operand.as_str().unwrap_or_default();
     let name = match function {
         Function::Base64 => "base64encode",

@@ -166,7 +166,7 @@ impl Configurations {
         let Configuration { provider, alias, .. } = &self.all[configuration];
         let source = &self.requirements[provider].source;
         let host = if source.split('/').count() == 3 { String::new() } else { format!("{STATE_HOST}/") };
-        let alias = alias.as_ref().map(|alias| format!(".{alias}")).unwrap_or_default();
+        let alias = alias.as_ref().map_or_default(|alias| format!(".{alias}"));
         format!("provider[\"{host}{source}\"]{alias}")
     }
 

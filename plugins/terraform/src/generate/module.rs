@@ -139,7 +139,7 @@ fn shape(classes: &mut Classes, kind: &Type, key: &str, owner: &str) -> Shape {
         Type::Object(attributes) => {
             let names = member_names(attributes);
             let member = |attribute: &formwork_hcl::Member| {
-                let doc = attribute.default.as_ref().map(default_note).unwrap_or_default();
+                let doc = attribute.default.as_ref().map_or_default(default_note);
                 let inner = shape(classes, &attribute.kind, &attribute.name, key);
                 Member {
                     presence: if attribute.is_optional { Presence::Optional } else { Presence::Required },

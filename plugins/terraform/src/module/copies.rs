@@ -15,7 +15,7 @@ pub(super) const COPIES: &str = "modules";
 /// The ending of a copy's list.
 const LIST: &str = "files";
 /// A run makes its copy again, but another call may have a path into it from an output.
-const KEPT_FOR: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
 
 /// Keeps a copy from being pruned while it comes into use.
 static LISTS: Mutex<()> = Mutex::new(());

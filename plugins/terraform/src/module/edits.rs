@@ -326,7 +326,7 @@ impl Runner {
                 };
                 chosen.insert(name.clone(), alias);
             }
-            let alias = chosen[&name].as_ref().map(|alias| format!(".{alias}")).unwrap_or_default();
+            let alias = chosen[&name].as_ref().map_or_default(|alias| format!(".{alias}"));
             instance.provider = format!("provider[\"{}\"]{alias}", config.source).into();
         }
         Ok(())

@@ -70,7 +70,7 @@ impl StoredCall {
         Some(Self {
             resources,
             outputs,
-            properties: stored.call.as_ref().map(|call| call.properties.clone()).unwrap_or_default(),
+            properties: stored.call.as_ref().map_or_default(|call| call.properties.clone()),
             has_doubts: !(stored.unsaved.is_empty() && stored.pending.is_empty()),
             is_edited: !stored.edited.is_empty(),
         })

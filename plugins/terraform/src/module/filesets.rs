@@ -41,8 +41,7 @@ impl Alarm {
         if self.0.read_exact(&mut [0]).is_ok() {
             return Ok(());
         }
-        let detail =
-            failure.map(|failure| format!(". The module failed with: {failure}")).unwrap_or_default();
+        let detail = failure.map_or_default(|failure| format!(". The module failed with: {failure}"));
         Err(Failure::rejected(format!(
             "`fileset` names a directory, or reaches a link to one, that code which was sent cannot read, so its files would seem to be gone. Move \
              them into the module, or ask the server's operator to add the directory to \

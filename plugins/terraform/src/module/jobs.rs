@@ -425,7 +425,7 @@ impl Runner {
                 self.traits(&record.stored, root.sent.as_ref());
                 record.stored.kept_on_destroy = OnDestroy::from_module(&module).kept;
                 record.stored.read_outputs(&module.manifest, &self.0.providers);
-                let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
+                let exchanges = root.recorder.as_deref().map_or_default(Recorder::exchanges);
                 record.stored.keep_read_arguments(&exchanges, &root.secrets, &self.0.providers);
             }
         } else {

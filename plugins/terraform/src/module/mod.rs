@@ -83,7 +83,7 @@ pub const ABOUT: About = About { name: "terraform-modules", version: env!("CARGO
 /// The address of the call in the root module that Formwork writes.
 const CALL: &str = "module.this";
 /// How long a run is followed. After the host's death it gets as long to finish.
-const LONGEST_RUN: Duration = Duration::from_secs(48 * 60 * 60);
+const LONGEST_RUN: Duration = Duration::from_hours(48);
 
 /// Serves the plugin until the host ends the process.
 pub fn serve() -> ExitCode {

@@ -159,7 +159,7 @@ impl Parcel {
             )));
         }
         let [instance] = &self.instances[..] else {
-            let first = self.instances.first().map(|instance| instance.address.as_str()).unwrap_or_default();
+            let first = self.instances.first().map_or_default(|instance| instance.address.as_str());
             return Err(Failure::rejected(format!(
                 "`{}` stands for {} objects, and a resource has one. Move them one by one, such as `{first}`",
                 self.from,

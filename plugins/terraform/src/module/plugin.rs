@@ -388,7 +388,7 @@ impl ResourcePlugin for Runner {
                 let mut properties = self.marked(&stored, properties);
                 if redact_sensitive {
                     let before = private.as_ref().and_then(|private| CallState::parse(private).ok());
-                    let before = before.map(|before| before.attributes()).unwrap_or_default();
+                    let before = before.map_or_default(|before| before.attributes());
                     self.add_unwatched(&stored, &before, &mut properties);
                     self.add_declared(&stored, &mut properties);
                     watched::add_attempted(&stored, &mut properties);

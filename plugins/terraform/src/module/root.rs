@@ -484,7 +484,7 @@ impl Root {
                 provider.installed.settings.namespace
             )));
         }
-        let mut body = target.map(|configured| body(&provider.block, &configured.config)).unwrap_or_default();
+        let mut body = target.map_or_default(|configured| body(&provider.block, &configured.config));
         let block = configured.map(|configured| TargetBlock {
             declared: configured.declared.clone(),
             body: Json::Object(body.clone()),

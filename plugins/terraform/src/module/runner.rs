@@ -320,8 +320,7 @@ impl Runner {
 
     /// The settings that a call's destroy follows: the stored ones, and those of its module if that is installed.
     pub(super) fn on_destroy(&self, stored: &CallState) -> OnDestroy {
-        let mut settings =
-            self.traits(stored, None).map(|traits| traits.on_destroy.clone()).unwrap_or_default();
+        let mut settings = self.traits(stored, None).map_or_default(|traits| traits.on_destroy.clone());
         settings.kept.extend(stored.kept_on_destroy.iter().cloned());
         settings
     }
@@ -731,7 +730,7 @@ impl Runner {
         }
         let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
         let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
-        let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
+        let exchanges = root.recorder.as_deref().map_or_default(Recorder::exchanges);
         let data_block = |address: &str, kind: &str| providers.data_block_of(address, kind);
         Ok(ModulePlan {
             state: fresh
@@ -788,7 +787,7 @@ impl Runner {
             let own = key(&short(&named.source), named.alias.as_deref());
             let is_configured = resolved.targets.iter().any(|target| target.key() == own);
             let alias = if is_configured { named.alias } else { None };
-            let alias = alias.map(|alias| format!(".{alias}")).unwrap_or_default();
+            let alias = alias.map_or_default(|alias| format!(".{alias}"));
             resource.insert("provider".to_owned(), format!("provider[\"{}\"]{alias}", named.source).into());
         }
         let lineage = resolved.stored.run.clone();

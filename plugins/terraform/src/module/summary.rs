@@ -199,7 +199,7 @@ impl<'a> Summariser<'a> {
             while open.last().is_some_and(has_ended) {
                 open.pop();
             }
-            let outer = open.last().map(|last| last.place.clone()).unwrap_or_default();
+            let outer = open.last().map_or_default(|last| last.place.clone());
             add(&outer, line);
             if words.starts_with(['}', ']', ')']) && open.last().is_some_and(|last| last.indent == indent) {
                 open.pop();

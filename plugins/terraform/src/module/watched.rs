@@ -150,7 +150,7 @@ impl Runner {
             || printed["provider_schemas"].as_object().into_iter().flat_map(serde_json::Map::values);
         let outputs = |name: String| {
             let schema = providers().find_map(|provider| provider["resource_schemas"].get(&name));
-            (name, schema.map(|schema| printed_outputs(&schema["block"], DEPTH)).unwrap_or_default())
+            (name, schema.map_or_default(|schema| printed_outputs(&schema["block"], DEPTH)))
         };
         types.into_keys().map(outputs).collect()
     }

@@ -322,9 +322,8 @@ impl IdleWatch {
                 awaited = None;
                 continue;
             }
-            let operations = awaited.get_or_insert_with(|| {
-                self.directory.as_ref().map(CommonDirectory::running).unwrap_or_default()
-            });
+            let operations = awaited
+                .get_or_insert_with(|| self.directory.as_ref().map_or_default(CommonDirectory::running));
             operations.retain(HostOperation::is_running);
             if operations.is_empty() {
                 state.end(self.key);

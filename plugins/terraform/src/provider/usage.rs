@@ -20,7 +20,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 
 /// How long a stopped provider may take to answer. As in Terraform, that is in effect for as long as the run's program waits.
-const STOP_GRACE: Duration = Duration::from_secs(48 * 60 * 60);
+const STOP_GRACE: Duration = Duration::from_hours(48);
 /// How long the change of a run that has died keeps its turn.
 const ORPHAN_GRACE: Duration = Duration::from_secs(120);
 /// The error of a change that a stopped run did not send, which therefore had no effect.

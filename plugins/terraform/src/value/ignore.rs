@@ -207,7 +207,7 @@ fn check_within(name: &str, kind: &Type, selectors: &[Selector]) -> Result<(), S
 /// The error for a name that is none of `names`. It continues a sentence about the path.
 fn unknown_name<'n>(written: &str, names: impl Iterator<Item = &'n String>) -> String {
     let hint = Suggest::default().hint(written, names.map(String::as_str));
-    let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+    let hint = hint.map_or_default(|hint| format!("; {hint}"));
     format!("names `{written}`, which is not an attribute{hint}")
 }
 

@@ -31,8 +31,7 @@ pub struct Report {
 impl Report {
     /// The command that plays this sequence again.
     pub fn reproduction(&self) -> String {
-        let servers =
-            self.provider.map(|provider| format!(" --servers {}", provider.name())).unwrap_or_default();
+        let servers = self.provider.map_or_default(|provider| format!(" --servers {}", provider.name()));
         format!("cargo xtask sweep versus{servers} --seed {} --sequences 1", self.seed)
     }
 

@@ -115,7 +115,7 @@ impl Chart {
 
     /// Adds the objects of `failure.yaml`: those of the installation, or those of an upgrade that fails.
     pub(super) fn add_failure(&self, failure: Option<Failure>) -> Result<(), Error> {
-        let name = failure.map(Failure::name).unwrap_or_default();
+        let name = failure.map_or_default(Failure::name);
         let template = format!("{{{{- $failure := \"{name}\" }}}}\n{}", include_str!("failure.yaml"));
         Ok(fs::write(self.failure_file(), template)?)
     }

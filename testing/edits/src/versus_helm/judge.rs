@@ -173,7 +173,7 @@ impl<'a> Field<'a> {
             has_history: reason.is_some() || self.place.starts_with("Secret "),
             detail: format!(
                 "{}Helm has {:.300}, Formwork {:.300}",
-                reason.map(|reason| reason + "; ").unwrap_or_default(),
+                reason.map_or_default(|reason| reason + "; "),
                 self.helm.to_string(),
                 self.formwork.to_string()
             ),

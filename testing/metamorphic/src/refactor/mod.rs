@@ -206,10 +206,7 @@ impl Run<'_, '_> {
     fn check(&mut self, before: &Snapshot, plan: Option<&PlannedForma>) -> Result<(), Violation> {
         let after = self.snapshot()?;
         let broken = |law, how: String| {
-            Violation::new(
-                law,
-                format!("{how}\nby {}", plan.map(|forma| told(&forma.plan)).unwrap_or_default()),
-            )
+            Violation::new(law, format!("{how}\nby {}", plan.map_or_default(|forma| told(&forma.plan))))
         };
         let (state, lines) = self.world.look()?;
         for resource in &self.source.resources {
@@ -224,7 +221,7 @@ impl Run<'_, '_> {
                 return Err(broken(KEPT, format!("{name} was `{id}`")));
             }
         }
-        let (certain, possible) = plan.map(|forma| planned(&forma.plan)).unwrap_or_default();
+        let (certain, possible) = plan.map_or_default(|forma| planned(&forma.plan));
         let is_planned = |verb, type_name: &String, label: &String| {
             let effect = (verb, type_name.clone(), label.clone());
             certain.contains_key(&effect) || possible.contains_key(&effect)

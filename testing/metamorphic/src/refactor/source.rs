@@ -55,7 +55,7 @@ impl Source {
         let mut listed = Vec::new();
         for (number, stack) in self.stacks.iter().filter(|(_, stack)| stack.file == file) {
             let ttl = |days| format!("; policies = new {{ new formae.TTLPolicy {{ ttl = {days}.d }} }}");
-            let policies = stack.ttl.map(ttl).unwrap_or_default();
+            let policies = stack.ttl.map_or_default(ttl);
             let _ = writeln!(
                 text,
                 "local stack{number} = new formae.Stack {{ label = \"s{number}\"{policies} }}"

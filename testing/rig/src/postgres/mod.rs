@@ -212,7 +212,7 @@ impl TestPostgres {
 
     /// The address of a database of the server.
     pub fn address(&self, database: &str) -> String {
-        let password = self.password.map(|password| format!(" password={password}")).unwrap_or_default();
+        let password = self.password.map_or_default(|password| format!(" password={password}"));
         format!("host='{}' user=postgres{password} dbname='{database}'", self.directory.display())
     }
 
@@ -225,7 +225,7 @@ impl TestPostgres {
         let name = address.rsplit('\'').nth(1).unwrap_or_default();
         // The directory is the host; in a URL it must not look like a path.
         let host = self.directory.display().to_string().replace('/', "%2F");
-        let password = self.password.map(|password| format!(":{password}")).unwrap_or_default();
+        let password = self.password.map_or_default(|password| format!(":{password}"));
         format!("postgresql://postgres{password}@{host}/{name}")
     }
 

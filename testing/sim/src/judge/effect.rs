@@ -159,7 +159,7 @@ impl World {
             if stays || is_tainted || is_late {
                 return;
             }
-            let label = object.mark.as_ref().map(|mark| mark.label.to_string()).unwrap_or_default();
+            let label = object.mark.as_ref().map_or_default(|mark| mark.label.to_string());
             let what = format!(
                 "`{}` (`{}`) was deleted while `{referrer}` (`{label}`) refers to it",
                 effect.native_id, mark.label

@@ -158,7 +158,7 @@ impl World {
                 })
             })
             .map(|(id, object)| {
-                let label = object.mark.as_ref().map(|mark| mark.label.to_string()).unwrap_or_default();
+                let label = object.mark.as_ref().map_or_default(|mark| mark.label.to_string());
                 format!("`{id}` (made for `{label}`)")
             })
             .collect();

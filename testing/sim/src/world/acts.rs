@@ -185,7 +185,7 @@ fn filled(properties: &Stored, fills: &[SecretFill], secrets: &SecretSlots) -> J
                             String::new()
                         }
                         SecretPiece::Slot(slot) => {
-                            secrets.get(slot).map(|secret| as_text(secret.expose())).unwrap_or_default()
+                            secrets.get(slot).map_or_default(|secret| as_text(secret.expose()))
                         }
                     })
                     .collect(),

@@ -305,7 +305,7 @@ fn kind_of(declaration: &Declaration, rows: &[Row]) -> OperationKind {
 /// A plan as bytes, or its refusal in words.
 fn bytes(planning: &Result<PlanOutput, Diagnostics>) -> String {
     match planning {
-        Ok(planning) => serde_json::to_value(&planning.plan).map(|plan| canonical(&plan)).unwrap_or_default(),
+        Ok(planning) => serde_json::to_value(&planning.plan).map_or_default(|plan| canonical(&plan)),
         Err(refusal) => format!("{refusal:?}"),
     }
 }

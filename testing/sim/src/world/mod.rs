@@ -269,10 +269,8 @@ impl World {
         let open: Vec<_> =
             self.runs.iter().filter(|(_, run)| run.ended.is_none()).map(|(id, _)| id.clone()).collect();
         for id in &open {
-            let waiting = self.runs[id]
-                .newest
-                .map(|at| self.processes[at].operation.waiting(self.now))
-                .unwrap_or_default();
+            let waiting =
+                self.runs[id].newest.map_or_default(|at| self.processes[at].operation.waiting(self.now));
             self.violated(
                 Invariant::Settles,
                 format!("nothing is to happen any more and {id} is not over; it waits for {waiting:?}"),

@@ -154,7 +154,7 @@ impl<'a, 'w> Visit<'a, 'w> {
         let Tenant { api, developer, roles, .. } = &*self.tenant;
         let login = self.role.map_or(developer, |role| &roles[role]);
         let caller = self.role.map_or_else(|| "developer".to_owned(), |role| format!("role `{role}`"));
-        let body = call.body.as_ref().map(summary).unwrap_or_default();
+        let body = call.body.as_ref().map_or_default(summary);
         self.report.story.push(format!("the {caller}: {} {body}", api.line(call)?));
         let reply = api.send(login, call)?;
         let shown: String = reply.text.chars().take(SHOWN).collect();

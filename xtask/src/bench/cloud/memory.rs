@@ -12,7 +12,7 @@ const TARGETS: usize = 30;
 const SYNCS: usize = 3;
 const SYNC_INTERVAL: &str = "15s";
 const BETWEEN_SAMPLES: Duration = Duration::from_millis(100);
-const TIME_LIMIT: Duration = Duration::from_secs(900);
+const TIME_LIMIT: Duration = Duration::from_mins(15);
 
 /// The targets' settings differ, so that each needs a process of its own.
 const FORMA: &str = r#"extends "@formae/forma.pkl"

@@ -159,5 +159,5 @@ fn text_at(value: &Json, pointer: &str) -> String {
     }
     let end = pointer.match_indices('/').nth(1).map_or(pointer.len(), |(at, _)| at);
     let (first, rest) = pointer.split_at(end);
-    value.pointer(first).map(|inner| text_at(inner, rest)).unwrap_or_default()
+    value.pointer(first).map_or_default(|inner| text_at(inner, rest))
 }

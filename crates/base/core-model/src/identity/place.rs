@@ -109,7 +109,7 @@ impl Place {
 
     /// The same for the row of a target.
     pub fn of_row(target: &Row, hints: &PluginHints) -> Self {
-        target.current.as_ref().map(|object| Self::of_stored(&object.sent, hints)).unwrap_or_default()
+        target.current.as_ref().map_or_default(|object| Self::of_stored(&object.sent, hints))
     }
 
     /// The place of one configuration.

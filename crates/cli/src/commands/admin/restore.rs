@@ -127,7 +127,7 @@ fn format_paused(paused: &[PausedWork]) -> String {
     let mut text = format!("Paused until an admin decides: {}.\n", restored::summary(paused));
     for work in paused.iter().take(MAX_LISTED) {
         let name = work.details.get("name").and_then(|name| name.as_str());
-        let name = name.map(|name| format!("  {}", formwork_diagnostics::clean(name))).unwrap_or_default();
+        let name = name.map_or_default(|name| format!("  {}", formwork_diagnostics::clean(name)));
         let _ = writeln!(text, "  {:<17}  {}{name}", work.kind, work.id);
     }
     if paused.len() > MAX_LISTED {

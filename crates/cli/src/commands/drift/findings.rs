@@ -24,7 +24,7 @@ impl Findings {
         let resource = |change: PlanChange| {
             Some(Drifted {
                 drift: change.drift?,
-                declared: change.diff.map(|diff| diff.desired).unwrap_or_default(),
+                declared: change.diff.map_or_default(|diff| diff.desired),
                 stack: change.stack,
                 label: change.logical_id,
                 type_name: change.resource_type,

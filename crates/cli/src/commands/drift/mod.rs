@@ -111,7 +111,7 @@ async fn check_state(
     arguments: &Drift,
     source: Option<&Source>,
 ) -> Result<(), CommandError> {
-    let labels = source.and_then(Source::forma).map(known_project::stacks_of).unwrap_or_default();
+    let labels = source.and_then(Source::forma).map_or_default(known_project::stacks_of);
     if labels.is_empty() && arguments.stack().or(arguments.formation()).is_some() {
         return Ok(());
     }

@@ -91,7 +91,7 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
 /// The command line that absorbs the drift of an apply's source.
 fn command(apply: &FormaApply, file: &Path) -> String {
     let program = hint::program();
-    let stack = apply.stack.as_ref().map(|name| format!(" --stack {}", shell_word(name))).unwrap_or_default();
+    let stack = apply.stack.as_ref().map_or_default(|name| format!(" --stack {}", shell_word(name)));
     let file = if file == Path::new(args::DEFAULT_FORMA) {
         String::new()
     } else {

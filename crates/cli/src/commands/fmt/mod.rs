@@ -61,8 +61,10 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandErro
     for entry in
         WalkDir::new(directory).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_searched)
     {
-        let entry =
-            entry.map_err(|error| CommandError::Read { path: error.path().unwrap_or(directory).to_owned(), source: error.into_io_error().expect("only a followed link can form a loop") })?;
+        let entry = entry.map_err(|error| CommandError::Read {
+            path: error.path().unwrap_or(directory).to_owned(),
+            source: error.into_io_error().expect("only a followed link can form a loop"),
+        })?;
         let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
         if entry.file_type().is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
             files.push(path.to_owned());

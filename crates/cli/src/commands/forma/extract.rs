@@ -308,8 +308,8 @@ fn checked_relative_path(path: &str, format: ExtractAs) -> Result<PathBuf, Comma
 /// Formats a problem of the extract as one line: its kind, the resource, the property and the message.
 pub(super) fn format_report(report: &ExtractReport) -> String {
     let ExtractReport { label, type_name, path, loss, message, .. } = report;
-    let kind = type_name.as_deref().map(|name| format!("{name} ")).unwrap_or_default();
-    let property = path.as_deref().map(|path| format!(", `{path}`")).unwrap_or_default();
+    let kind = type_name.as_deref().map_or_default(|name| format!("{name} "));
+    let property = path.as_deref().map_or_default(|path| format!(", `{path}`"));
     format!("{loss}: {kind}`{label}`{property}: {message}")
 }
 

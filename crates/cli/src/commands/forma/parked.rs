@@ -70,7 +70,7 @@ mod tests {
         for _ in 0..2 {
             let mut again = forma.clone();
             parked.put_back(&mut again).expect("readable");
-            assert!(again == whole);
+            assert_eq!(again, whole);
         }
     }
 }

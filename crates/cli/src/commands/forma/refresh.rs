@@ -31,7 +31,7 @@ impl RefreshOption {
         if arguments.plan.is_some() {
             return Ok(Self::default());
         }
-        let of_project = context().project()?.map(Project::refresh).unwrap_or_default();
+        let of_project = context().project()?.map_or_default(Project::refresh);
         // A plain `--force` asks to overwrite all drift, which only reading everything finds.
         let mode =
             arguments.refresh().unwrap_or(if arguments.forces_all() { Refresh::All } else { of_project });

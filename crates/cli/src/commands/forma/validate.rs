@@ -74,7 +74,7 @@ fn print_valid(
     name: &str,
     unchecked: Unchecked,
 ) -> Result<Exit, CommandError> {
-    let note = unchecked.note_on_variables().map(|note| note + "\n").unwrap_or_default();
+    let note = unchecked.note_on_variables().map_or_default(|note| note + "\n");
     let mut reservation = "";
     if !unchecked.lookups.is_empty() {
         answer["unchecked_lookups"] = unchecked.lookups.into();

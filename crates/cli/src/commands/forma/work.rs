@@ -790,7 +790,7 @@ fn note_unmatched_query(planned: &FormaResult) {
         return;
     }
     let context = crate::context::context();
-    let scope = context.environment().map(|name| format!(" in the environment `{name}`")).unwrap_or_default();
+    let scope = context.environment().map_or_default(|name| format!(" in the environment `{name}`"));
     say(format_args!("note: the query matches no resource{}", formwork_diagnostics::clean(&scope)));
 }
 

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the file of a plan is kept for the person to apply.
-const PLAN_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
+const PLAN_LIFETIME: Duration = Duration::from_hours(24);
 
 /// The settings that a job runs with, and the place for its warnings.
 pub(super) struct JobContext<'a> {

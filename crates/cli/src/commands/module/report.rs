@@ -35,7 +35,7 @@ pub(super) fn changed(
             }
             Some(old) => {
                 let was = if old.version == added.entry.version { None } else { old.version.as_ref() };
-                let was = was.map(|version| format!(" (was {version})")).unwrap_or_default();
+                let was = was.map_or_default(|version| format!(" (was {version})"));
                 writeln!(page, "Updated the module `{name}`: {title}{was}.")
             }
         };

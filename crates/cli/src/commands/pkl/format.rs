@@ -128,7 +128,12 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<(), PklError> {
         return Ok(());
     }
     for entry in WalkDir::new(path).sort_by_file_name() {
-        let found = entry.map_err(|error| { let at = error.path().unwrap_or(path).to_owned(); unreadable(&at, error.into_io_error().expect("only a followed link can form a loop")) })?.into_path();
+        let found = entry
+            .map_err(|error| {
+                let at = error.path().unwrap_or(path).to_owned();
+                unreadable(&at, error.into_io_error().expect("only a followed link can form a loop"))
+            })?
+            .into_path();
         if is_module(&found) && found.is_file() {
             files.push(found);
         }

@@ -23,7 +23,7 @@ struct FileLimits {
 }
 
 const SUMS: FileLimits = FileLimits { size: 1 << 20, time: Duration::from_secs(60) };
-const ARCHIVE: FileLimits = FileLimits { size: 1 << 30, time: Duration::from_secs(15 * 60) };
+const ARCHIVE: FileLimits = FileLimits { size: 1 << 30, time: Duration::from_mins(15) };
 
 /// An HTTPS URL. Its login and its query may be secret, so only [`Self::public`] turns it into text.
 pub(super) struct Address(Url);

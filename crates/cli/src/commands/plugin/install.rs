@@ -87,7 +87,7 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
     let version = prepared.version.clone();
     let entry = project.as_ref().and_then(|(_, lock)| lock.entry(&name));
     let entry = entry.filter(|entry| entry.version == version && !arguments.relock);
-    let locked = entry.map(|entry| entry.archives.clone()).unwrap_or_default();
+    let locked = entry.map_or_default(|entry| entry.archives.clone());
     // All checks come before the program is started.
     let archives = pin::merged(locked.clone(), published.clone())?;
     // The archive of another platform is added to a lock that has some.

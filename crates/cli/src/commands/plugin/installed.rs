@@ -41,7 +41,7 @@ fn warn_of_unused_entries(installed: &[Plugin]) -> Result<(), CommandError> {
     let configured = plugins::configured(&DataDir::locate(&Environment::from_process())?)?;
     for entry in configured.iter().filter(|entry| !names().any(|name| name == *entry)) {
         let near = Suggest::default().nearest(entry, names());
-        let hint = near.map(|near| format!(": did you mean `{}`?", clean(near))).unwrap_or_default();
+        let hint = near.map_or_default(|near| format!(": did you mean `{}`?", clean(near)));
         crate::ui::say(format_args!(
             "warning: `plugins.json` has an entry for `{}`, which is not installed{hint}",
             clean(entry)
@@ -237,7 +237,7 @@ fn type_section(rules: &PluginTypeRules, source: Option<&Description<'_>>) -> St
     if let Some(source) = source {
         let _ = writeln!(section, "    {}\n    new {} {{ … }}", source.import, source.class);
     }
-    let declared = source.map(|source| source.properties.as_slice()).unwrap_or_default();
+    let declared = source.map_or_default(|source| source.properties.as_slice());
     for (key, property) in &schema.properties {
         let key = key.to_string();
         let name = rules.descriptor().and_then(|descriptor| descriptor.names.get(&key)).unwrap_or(&key);
@@ -248,7 +248,7 @@ fn type_section(rules: &PluginTypeRules, source: Option<&Description<'_>>) -> St
         let doc = summary_of(&property.doc);
         let _ = writeln!(section, "{}", format!("    {declaration:<32} {notes:<24} {doc}").trim_end());
     }
-    let attributes = source.map(|source| source.attributes.as_slice()).unwrap_or_default();
+    let attributes = source.map_or_default(|source| source.attributes.as_slice());
     for key in outputs(rules) {
         let name = attributes.iter().map(String::as_str).find(|name| search_key(name) == search_key(key));
         let _ = writeln!(section, "    {:<32} read-only", name.unwrap_or(key));

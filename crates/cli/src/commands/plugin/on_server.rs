@@ -31,7 +31,7 @@ pub(super) fn list(arguments: &PluginList) -> Result<Exit, CommandError> {
 pub(super) fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
     let path = format!("/plugins/{}", Client::segment(&arguments.name));
     let mut plugin: InstalledPlugin = server()?.get(&path, &[])?;
-    let wanted = arguments.type_pattern.as_deref().map(search_key).unwrap_or_default();
+    let wanted = arguments.type_pattern.as_deref().map_or_default(search_key);
     plugin.resource_types.retain(|name| search_key(name).contains(&wanted));
     if arguments.json {
         json::print(&summary(&plugin, &json!(plugin.resource_types)))?;

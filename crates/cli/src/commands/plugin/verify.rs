@@ -52,7 +52,7 @@ fn page(verified: &Verified) -> String {
     for (kind, Mistake { file, place, message }) in
         warnings.chain(verified.mistakes.iter().map(|mistake| ("", mistake)))
     {
-        let place = place.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default();
+        let place = place.map_or_default(|(line, column)| format!(":{line}:{column}"));
         // Writing to a string cannot fail.
         let _ = writeln!(page, "{}{place}: {kind}{message}", clean(file));
     }

@@ -290,7 +290,7 @@ fn update(
     versions.extend(plugins.map(|schema| (schema.name.as_str(), schema.version.as_str())));
     for (name, version) in versions {
         let previous = old.as_ref().and_then(|old| old.version(name)).filter(|old| *old != version);
-        let previous = previous.map(|old| format!(" (was {old})")).unwrap_or_default();
+        let previous = previous.map_or_default(|old| format!(" (was {old})"));
         // The package keeps the version that projects have pinned.
         let follows =
             if name == FORMAE { format!(", with the names of {}", package::FOLLOWS) } else { String::new() };

@@ -322,10 +322,8 @@ fn entry(
     let mut locked = provider.provenance.provider.clone();
     locked.constraint = constraint.map(ToString::to_string);
     // Variables that were added for another project on this machine are not this project's.
-    let of_project = request
-        .locked_provider()
-        .map(|provider_entry| provider_entry.environment.as_slice())
-        .unwrap_or_default();
+    let of_project =
+        request.locked_provider().map_or_default(|provider_entry| provider_entry.environment.as_slice());
     locked.environment.retain(|name| of_project.contains(name) || request.environment.contains(name));
     if let Some(pin) = pin.filter(|pin| pin.is_of(&provider.address, &provider.version)) {
         // If the lock already covers this package, keep its entry unchanged. Otherwise merge the checksums.

@@ -111,8 +111,7 @@ pub(crate) async fn require(
     }
     let mut message = String::new();
     for request in requests {
-        let was =
-            request.locked.as_ref().map(|entry| format!(" (was {})", entry.version)).unwrap_or_default();
+        let was = request.locked.as_ref().map_or_default(|entry| format!(" (was {})", entry.version));
         let outcome = ensure(request).await?;
         let provider = &outcome.provider;
         let _ = writeln!(

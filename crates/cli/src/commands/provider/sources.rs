@@ -59,7 +59,7 @@ pub(super) fn configured(
     let file = if flags.registry.is_none() { cli_config_file(environment) } else { None };
     let methods = file.as_deref().map(CliConfig::read).transpose()?.unwrap_or_default().methods(address);
     let excluded = || {
-        let file = file.as_deref().map(|path| path.display().to_string()).unwrap_or_default();
+        let file = file.as_deref().map_or_default(|path| path.display().to_string());
         ProviderError::NoMethod { provider: address.to_string(), file }
     };
     let mut sources = Vec::new();
@@ -96,7 +96,7 @@ fn print_notice(notice: Notice<'_>) {
             format!("{}; trying again in {} s", with_causes(error), pause.as_secs_f32())
         }
         Notice::Progress { file, received, total } => {
-            let total = total.map(|total| format!(" of {}", total.div_ceil(1_000_000))).unwrap_or_default();
+            let total = total.map_or_default(|total| format!(" of {}", total.div_ceil(1_000_000)));
             return say(format_args!("downloading {}: {}{total} MB", clean(file), received / 1_000_000));
         }
         Notice::Warning { provider, text } => format!("the registry says of {provider}: {text}"),

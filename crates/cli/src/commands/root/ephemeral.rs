@@ -56,7 +56,7 @@ pub(crate) fn supply_for_plan(plan: &str, arguments: &FormaApply) -> Result<(), 
         add_names(&serde_json::from_str(plan).unwrap_or_default(), &mut names);
     }
     // The plan of a destroy has no declaration.
-    let roots = context().pkl_project().map(|project| roots_of(&project)).unwrap_or_default();
+    let roots = context().pkl_project().map_or_default(|project| roots_of(&project));
     let below: Vec<_> = super::projects().iter().skip(1).flat_map(|project| roots_of(project)).collect();
     names.extend(roots.iter().chain(&below).flat_map(|(_, variables)| variables.ephemeral_names()));
     let other = given.property.iter().find(|flag| !names.contains(&flag.name));

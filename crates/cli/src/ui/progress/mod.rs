@@ -257,16 +257,13 @@ impl Progress {
 
     /// Prints the line of a step that succeeded, was skipped or failed. `age` is how long it ran.
     fn step_ended(&mut self, event: &OperationEvent, subject: &str, age: Option<Duration>) {
-        let took = age
-            .filter(|age| age.as_millis() >= 100)
-            .map(|age| format!("  {}", seconds(age)))
-            .unwrap_or_default();
+        let took =
+            age.filter(|age| age.as_millis() >= 100).map_or_default(|age| format!("  {}", seconds(age)));
         match (event.status, event.action) {
             (EventStatus::Succeeded, EventAction::NoOp) => {}
             (EventStatus::Succeeded, _) => {
                 let id = clean(&object_id::short(event.physical_resource_id.as_deref().unwrap_or_default()));
-                let why =
-                    event.unsent_delete_note().map(|note| format!("  {}", clean(note))).unwrap_or_default();
+                let why = event.unsent_delete_note().map_or_default(|note| format!("  {}", clean(note)));
                 self.print_progress_line("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {
@@ -446,7 +443,7 @@ impl Progress {
     fn active_line(&self, active: &RunningStep) -> Line {
         let attempt =
             if active.attempt > 1 { format!("  attempt {}", active.attempt) } else { String::new() };
-        let note = active.note.as_ref().map(|note| format!("  {note}")).unwrap_or_default();
+        let note = active.note.as_ref().map_or_default(|note| format!("  {note}"));
         let text = format!("{}  {}{attempt}{note}", active.line, seconds(active.since.elapsed()));
         Line { mark: "…", style: self.style.active, text }
     }

@@ -137,7 +137,7 @@ impl World {
 
 fn line(event: &Value) -> String {
     let text = |key: &str| event[key].as_str().unwrap_or("-");
-    let error = event["error"].as_str().map(|error| format!(": {error}")).unwrap_or_default();
+    let error = event["error"].as_str().map_or_default(|error| format!(": {error}"));
     format!(
         "{} {} {} {}{error}",
         text("logical_id"),

@@ -44,7 +44,7 @@ pub enum SchemaError {
     /// The project uses a plugin that this machine does not have.
     #[error(
         "the project uses {}the plugin `{name}`, which is not installed",
-        locked.as_ref().map(|version| format!("version {version} of ")).unwrap_or_default()
+        locked.as_ref().map_or_default(|version| format!("version {version} of "))
     )]
     NotInstalled { name: String, locked: Option<String> },
     /// The project uses a module that this machine does not have.

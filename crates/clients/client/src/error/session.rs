@@ -36,7 +36,7 @@ pub enum SessionError {
     GivenUp { operation: String },
     #[error(
         "operation {operation} was interrupted, and is not resumed here: it belongs to {}the project `{project}`",
-        environment.as_ref().map(|name| format!("the environment `{name}` of ")).unwrap_or_default()
+        environment.as_ref().map_or_default(|name| format!("the environment `{name}` of "))
     )]
     ForeignOperation { operation: String, project: String, environment: Option<String> },
     #[error("operation {operation} stays interrupted: cannot ask for confirmation of its rollback")]
@@ -126,7 +126,7 @@ impl SessionError {
                 "in that project and with its credentials, repeat the command or run `{}cancel {operation}`; to end it \
                  from here and leave its objects as they are, run `formwork cancel {operation} --force --yes`",
                 // The CLI adds its own environment to a command whose name follows `formwork`.
-                environment.as_ref().map(|name| format!("formwork --environment {name} ")).unwrap_or_default()
+                environment.as_ref().map_or_default(|name| format!("formwork --environment {name} "))
             )),
             Self::Interrupted { operation } => Some(format!(
                 "to go on, start its server or repeat its command; to end it, run `formwork cancel {operation}`"

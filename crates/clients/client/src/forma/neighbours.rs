@@ -332,8 +332,7 @@ impl VariableSearch<'_> {
     /// The variables of the project's other environments whose names are in a stack's label.
     fn of_environments(&self, label: &str) -> Vec<Values> {
         let context = self.host.context();
-        let mut others =
-            context.project().ok().flatten().map(Project::other_environments).unwrap_or_default();
+        let mut others = context.project().ok().flatten().map_or_default(Project::other_environments);
         others.retain(|other| other.environment().is_some_and(|name| label.contains(name)));
         let values = |other: &Project| {
             let given =

@@ -40,7 +40,7 @@ pub(super) fn record_and_check(
         // A package that cannot be located is not used by this forma.
         let Ok(root) = host.dependency(plugin.name) else { continue };
         let manifest = manifest(&host.evaluator, plugin.name).map_err(UsageError::Versions)?;
-        let known = manifest.as_ref().map(|manifest| manifest.versions.clone()).unwrap_or_default();
+        let known = manifest.as_ref().map_or_default(|manifest| manifest.versions.clone());
         if let Some((manifest, imports)) = manifest.zip(imports) {
             let package = OwnPackage {
                 evaluator: &host.evaluator,
@@ -137,7 +137,7 @@ impl Schemas for OwnPackage<'_> {
                 .filter_map(|outline| (schema.describe)(&outline.type_name, version))
                 .collect());
         }
-        let outlines = self.built_in.as_ref().map(|(schema, _)| (schema.outlines)()).unwrap_or_default();
+        let outlines = self.built_in.as_ref().map_or_default(|(schema, _)| (schema.outlines)());
         let of_types = outlines
             .iter()
             .filter(|outline| self.used.contains(outline.type_name.as_str()))

@@ -47,7 +47,7 @@ pub fn plan(
     let client = client.clone().with_timeout(None);
     Box::pin(async move {
         let mut answer = client.submit_command(&request).await?.body.unwrap_or_default();
-        Ok(answer.get_mut("plan").map(Value::take).unwrap_or_default())
+        Ok(answer.get_mut("plan").map_or_default(Value::take))
     })
 }
 

@@ -31,7 +31,7 @@ impl SharedVariables {
         flags: &[Assignment],
         forma: Option<&Forma>,
     ) {
-        let declared = forma.map(|forma| described(forma.properties.clone())).unwrap_or_default();
+        let declared = forma.map_or_default(|forma| described(forma.properties.clone()));
         self.known.extend(declared.into_iter().map(|parameter| parameter.flag).chain(host.root_variables()));
         let is_used = |name: &str| variables.is_declared(name) || host.asked_for(name);
         self.known.extend(flags.iter().map(|flag| flag.name.clone()).filter(|name| is_used(name)));

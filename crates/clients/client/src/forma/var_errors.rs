@@ -73,7 +73,7 @@ impl VariableSources<'_> {
         let given = self.given(flag);
         // A value from a file or the environment may be a secret that is not marked as one.
         let found = if given.is_none() { mistake.found.as_ref() } else { None };
-        let found = found.map(|value| format!(", but its value is `{value}`")).unwrap_or_default();
+        let found = found.map_or_default(|value| format!(", but its value is `{value}`"));
         let mut error = error(finding, &found).at(given.and_then(|given| given.place(&within)));
         // Add a hint for an unknown key of an object, or for text that should have been a list or an object.
         if let (Some(known), Some(Segment::Key(key))) = (&mistake.known, within.segments().last()) {

@@ -197,8 +197,7 @@ impl<'a> Variables<'a> {
     fn check_scalars(&self, is_scalar: impl Fn(&str) -> bool) -> Result<(), FileError> {
         let wrong = self.found.iter().find(|(name, given)| is_scalar(name) && given.scalar(false).is_none());
         let Some((_, given)) = wrong else { return Ok(()) };
-        let line =
-            given.place(&ValuePath::root()).map(|place| format!("line {}: ", place.line)).unwrap_or_default();
+        let line = given.place(&ValuePath::root()).map_or_default(|place| format!("line {}: ", place.line));
         let problem = format!("{line}`{}` must be a string, a number or a Boolean", given.key);
         Err(FileError::invalid(given.file.unwrap_or(Path::new("")), problem))
     }

@@ -213,7 +213,7 @@ fn from_yaml(text: &str) -> Result<VarFile, String> {
 fn parsed(text: &str) -> Result<(Value, Arc<SourceMap>), String> {
     let limits = Limits { max_resources: usize::MAX, ..Limits::default() };
     let mut document = formwork_formation::parse("", text.as_bytes(), &limits)
-        .map_err(|found| found.errors().next().map(yaml_problem).unwrap_or_default())?;
+        .map_err(|found| found.errors().next().map_or_default(yaml_problem))?;
     keep_spellings(&mut document.value, &document.source.root, text);
     Ok((document.value, document.source))
 }
@@ -329,8 +329,7 @@ fn pkl_problem(path: &Path, error: &pkl_core::DetailedError) -> String {
         pkl_core::reader::file_path(&place.uri).is_some_and(|file| file.file_name() == path.file_name())
     };
     let place = error.trace.iter().map(|frame| &frame.place).find(is_own);
-    let place =
-        place.map(|place| format!("line {}, column {}: ", place.line, place.column)).unwrap_or_default();
+    let place = place.map_or_default(|place| format!("line {}, column {}: ", place.line, place.column));
     format!("{place}{problem} (`formwork pkl eval {}` shows the whole error)", path.display())
 }
 

@@ -285,10 +285,9 @@ impl ResourceReader for LookupReader {
             Err(failure) => failure,
         };
         let (message, hint) = match &failure {
-            LookupFailure::Invalid(found) => found
-                .first()
-                .map(|error| (format!("{}.", error.message), error.hint.clone()))
-                .unwrap_or_default(),
+            LookupFailure::Invalid(found) => {
+                found.first().map_or_default(|error| (format!("{}.", error.message), error.hint.clone()))
+            }
             LookupFailure::Request(error) => (format!("A lookup failed: {error}"), None),
         };
         let mut log = self.log.lock();

@@ -175,7 +175,7 @@ impl TargetReader for InformedSources {
         if !self.log.lock().applied.contains_key(target) {
             let question = question(call, type_name);
             let answer = self.server_for(&question).ok()?.ask(&question, true);
-            let records = answer.map(|answer| answer.recorded).unwrap_or_default();
+            let records = answer.map_or_default(|answer| answer.recorded);
             let by_stack = records.into_iter().map(|record| (record.stack, record.lookup.values)).collect();
             self.log.lock().applied.insert(target.to_owned(), by_stack);
         }

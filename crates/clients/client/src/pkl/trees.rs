@@ -20,7 +20,7 @@ use std::time::{Duration, SystemTime};
 /// The maximum size of a cache file that is read.
 const MAX_BYTES: u64 = 128 << 20;
 /// The time after its last write at which a cache file is removed.
-const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
+const MAX_AGE: Duration = Duration::from_hours(30 * 24);
 /// The extension of a cache file. Earlier releases wrote files without it, which also have the user's own modules.
 const EXTENSION: &str = "shared";
 

@@ -270,7 +270,14 @@ fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
 /// Adds the files below `from` to `files`, with their paths below `to`.
 fn read_tree(from: &Path, to: &Path, files: &mut Files) -> Result<(), SchemaError> {
     for entry in WalkDir::new(from).min_depth(1) {
-        let path = entry.map_err(|error| { let at = error.path().unwrap_or(from).to_owned(); SchemaError::reading(&at)(error.into_io_error().expect("only a followed link can form a loop")) })?.into_path();
+        let path = entry
+            .map_err(|error| {
+                let at = error.path().unwrap_or(from).to_owned();
+                SchemaError::reading(&at)(
+                    error.into_io_error().expect("only a followed link can form a loop"),
+                )
+            })?
+            .into_path();
         if path.is_file() {
             let content = fs::read(&path).map_err(SchemaError::reading(&path))?;
             files.insert(to.join(path.strip_prefix(from).unwrap_or(&path)), content);

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 const MIN_REAP_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_REAP_INTERVAL: Duration = Duration::from_secs(300);
 /// The interval between purges of expired content.
-const PURGE_INTERVAL: Duration = Duration::from_secs(60 * 60);
+const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Runs the periodic jobs until it is dropped. An agent does not claim a job that its settings turn off.
 pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jobs: &Jobs<'_>) {

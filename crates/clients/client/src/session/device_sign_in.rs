@@ -13,7 +13,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// The increase of that pause when the server asks for one.
 const SLOWER: Duration = Duration::from_secs(5);
 /// The longest wait for a person, whatever the server says.
-const MAX_WAIT: Duration = Duration::from_secs(30 * 60);
+const MAX_WAIT: Duration = Duration::from_mins(30);
 
 /// A sign-in that waits for a person.
 pub struct DeviceSignIn {

@@ -30,7 +30,7 @@ pub(super) fn require_locked(context: &Context, data_dir: &DataDir) -> Result<()
 
 /// The locked versions of the plugins of the context's project, apart from providers.
 pub(super) fn versions_of(context: &Context) -> BTreeMap<String, String> {
-    context.pkl_project().map(|root| locked_providers::plugin_versions_in(&root)).unwrap_or_default()
+    context.pkl_project().map_or_default(|root| locked_providers::plugin_versions_in(&root))
 }
 
 /// Reports each plugin that the lock holds below its highest installed version. Stacks do not record a plugin's
@@ -56,7 +56,7 @@ impl Session {
         if self.is_embedded()
             && let Err(error) = require_locked(context, &data_dir)
         {
-            let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+            let hint = error.hint().map_or_default(|hint| format!("; {hint}"));
             context.notify(Notice::LockedPlugin(&format!("{error}{hint}")));
         }
     }

@@ -95,7 +95,7 @@ pub struct OwnWork(Server);
 impl OwnWork {
     /// The operations that are running.
     pub fn operations(&self) -> Vec<OperationId> {
-        self.0.host().map(Host::running).unwrap_or_default()
+        self.0.host().map_or_default(Host::running)
     }
 
     /// Waits until this process stores an event of an operation. It never returns while there is a server.

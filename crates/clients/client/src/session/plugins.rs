@@ -93,7 +93,7 @@ pub(super) fn load_on_host<'a>(
         // A server for several projects follows the lock of none.
         if paths.is_none() || command.is_some() {
             options.locked =
-                context.pkl_project().map(|root| locked_providers::archives_in(&root)).unwrap_or_default();
+                context.pkl_project().map_or_default(|root| locked_providers::archives_in(&root));
             options.locked_versions = locked_plugins::versions_of(context);
         }
         // A preview starts no plugin process and downloads nothing.

@@ -60,7 +60,8 @@ fn texts(root: &Path, limit: u64) -> io::Result<BTreeMap<String, String>> {
     let mut size = 0;
     let is_visible = |entry: &DirEntry| entry.file_name().to_str().is_some_and(|name| !name.starts_with('.'));
     for entry in WalkDir::new(root).min_depth(1).into_iter().filter_entry(is_visible) {
-        let entry = entry.map_err(|error| error.into_io_error().expect("only a followed link can form a loop"))?;
+        let entry =
+            entry.map_err(|error| error.into_io_error().expect("only a followed link can form a loop"))?;
         if entry.file_type().is_file() {
             size += entry.path().symlink_metadata()?.len();
             if size > limit {

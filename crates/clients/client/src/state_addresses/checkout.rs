@@ -137,7 +137,7 @@ impl Project {
         let sources = lock["roots"].as_array()?.iter().filter_map(Json::as_str);
         let roots = sources.map(|source| (source.to_owned(), OnceLock::new())).collect();
         let text = fs::read_to_string(directory.join(project_file::FILE)).unwrap_or_default();
-        let id = ProjectFile::parse(&text).map(|file| file.id).unwrap_or_default();
+        let id = ProjectFile::parse(&text).map_or_default(|file| file.id);
         Some(Self { directory: directory.to_owned(), id, roots })
     }
 

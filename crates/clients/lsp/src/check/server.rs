@@ -79,7 +79,7 @@ fn session_failure(error: &SessionError) -> String {
 
 /// The message for a failed request, with a hint if the server needs to be told a tenant.
 fn request_failure(error: &ClientError) -> String {
-    let missing = error.api().map(|refusal| refusal.body.known_meta().missing_fields).unwrap_or_default();
+    let missing = error.api().map_or_default(|refusal| refusal.body.known_meta().missing_fields);
     if missing == ["project_id"] {
         return "no tenant is chosen\nhint: put the tenant's id in the setting `projectId`".to_owned();
     }
@@ -231,8 +231,7 @@ impl Check<'_> {
         let answer = match client.request(HttpMethod::Post, "/commands/graph", query, Some(&body)).await {
             Ok(answer) => answer.body.unwrap_or_default(),
             Err(error) => {
-                let details =
-                    error.api().map(|refusal| refusal.body.known_meta().details).unwrap_or_default();
+                let details = error.api().map_or_default(|refusal| refusal.body.known_meta().details);
                 return if details.is_empty() {
                     Err(request_failure(&error))
                 } else {

@@ -80,5 +80,5 @@ impl Requests<'_> {
 
 /// The URI of the document that a message's parameters name.
 pub(crate) fn document_of(mut params: Value) -> Result<Uri, Failure> {
-    parse(params.pointer_mut("/textDocument/uri").map(Value::take).unwrap_or_default())
+    parse(params.pointer_mut("/textDocument/uri").map_or_default(Value::take))
 }

@@ -151,7 +151,7 @@ async fn of_formation(
 /// The resource with this logical id, in whichever formation has one.
 async fn in_any_formation(call: &Call<'_>, label: &str) -> Result<Option<StateEntry>, Failure> {
     let formations: Option<Page<Formation>> = call.get(all_formations()).await?;
-    let formations = formations.map(|page| page.data).unwrap_or_default();
+    let formations = formations.map_or_default(|page| page.data);
     let request =
         |formation: &Formation| Get::new("/state", &[("formation_id", Some(&formation.id))]).optional();
     let requests = formations.iter().map(request).collect();

@@ -37,7 +37,7 @@ impl SignIn {
     ) -> BoxFuture<'a, Result<SignedIn, ControlError>> {
         Box::pin(async move {
             let token = Unverified::parse(token.expose());
-            let account = token.as_ref().map(account_of).unwrap_or_default();
+            let account = token.as_ref().map_or_default(account_of);
             // A signature cannot be guessed, so the rate limit applies only to tokens that are refused. Otherwise a
             // pull request that no rule matches, or anybody on the same runners, could lock a repository out.
             let refusal = match self.check_job(party, token).await {

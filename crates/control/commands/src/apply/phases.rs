@@ -446,7 +446,7 @@ impl ApplyPlanner {
         if request.mode == Mode::Patch {
             for stack in stacks.iter().filter(|stack| stack.record.is_none()) {
                 let declared = request.forma.stacks.iter().find(|declared| *declared.label == *stack.label);
-                let path = declared.map(|stack| stack.path.clone()).unwrap_or_default();
+                let path = declared.map_or_default(|stack| stack.path.clone());
                 let place = source.place(&path);
                 let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
                 let diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message)

@@ -28,8 +28,8 @@ pub(crate) fn inherit(
         if own.is_some() && !is_patch {
             continue;
         }
-        let stored = known.doc().map(|doc| doc.safeguards).unwrap_or_default();
-        let unconfirmed = known.doc().map(StackDoc::unconfirmed_flags).unwrap_or_default();
+        let stored = known.doc().map_or_default(|doc| doc.safeguards);
+        let unconfirmed = known.doc().map_or_default(StackDoc::unconfirmed_flags);
         // Only a patch inherits from rows. Matched rows are removed, which leaves those that it does not
         // declare.
         let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
@@ -97,7 +97,7 @@ pub(crate) fn extend_gained(
         let name = &stack.key.name;
         let own = forma.stacks.iter().find(|own| own.label == *name || own.alias.as_ref() == Some(name));
         let label = own.map_or(name, |own| &own.label);
-        let flags = own.map(|own| own.safeguards).unwrap_or_default();
+        let flags = own.map_or_default(|own| own.safeguards);
         let known = stacks.iter().find(|known| *known.label == **label);
         let gained = match known.and_then(|known| known.doc().or(known.inherited.as_ref())) {
             Some(doc) => doc.gained_flags(flags),
@@ -113,7 +113,7 @@ pub(crate) fn extend_gained(
             .collect();
         for row in input.skips.hidden_rows().filter(|row| row.stack == stack.id && row.is_live()) {
             let flags = declared.get(&(&row.type_name, &row.label)).copied().unwrap_or_default();
-            let stored = row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
+            let stored = row.current.as_ref().map_or_default(|object| object.deletion_policy);
             let policy = stricter(stored, flags.or(gained).policy());
             if policy == stored {
                 continue;

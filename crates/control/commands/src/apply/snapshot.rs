@@ -110,7 +110,7 @@ impl<'a> SnapshotBuilder<'a> {
         let references = steps.iter().flat_map(|step| &step.references);
         let current = row.and_then(|row| row.current.as_ref());
         let mut resource = PlannedResource {
-            stack: stack.map(|stack| stack.key.name.to_string()).unwrap_or_default(),
+            stack: stack.map_or_default(|stack| stack.key.name.to_string()),
             label: main.label.to_string(),
             type_name: main.type_name.to_string(),
             is_root: match sent {
@@ -118,7 +118,7 @@ impl<'a> SnapshotBuilder<'a> {
                 None => current.is_some_and(|object| is_root(&main.type_name, &object.sent)),
             },
             target: main.target.name.to_string(),
-            sent: sent.map(with_placeholders).unwrap_or_default(),
+            sent: sent.map_or_default(with_placeholders),
             references: references.filter_map(|row| self.steps.get_index_of(row)).collect(),
             ..PlannedResource::default()
         };

@@ -404,7 +404,7 @@ impl Formae {
     ) -> Result<AppliedForma, ControlError> {
         let (caller, prepared, checks) =
             loaded::afresh(self.prepare_destroy(principal, project, request, intent)).await?;
-        let composition = request.what.forma().map(Forma::composition).unwrap_or_default();
+        let composition = request.what.forma().map_or_default(Forma::composition);
         let request = AssessRequest { caller: &caller, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Delete).await?;

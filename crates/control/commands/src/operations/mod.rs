@@ -158,7 +158,7 @@ impl Operations {
 
     /// The current waits of an operation that runs in this process.
     pub fn waiting(&self, id: &OperationId) -> Vec<Waiting> {
-        self.services.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
+        self.services.runs.handle(id).map_or_default(|handle| handle.waiting())
     }
 
     /// Waits until an operation ends, in this process or another.

@@ -165,7 +165,7 @@ fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) 
             && labels.into_iter().any(|label| *label == row.label)
             && stack_id(&plan.project, &resource.stack) == row.stack
     };
-    forma.resources.iter().find(declares_row).map(|resource| resource.path.clone()).unwrap_or_default()
+    forma.resources.iter().find(declares_row).map_or_default(|resource| resource.path.clone())
 }
 
 /// The messages for an object's drift, each with its property's path if it has one.

@@ -240,7 +240,7 @@ pub(crate) fn destroy_command(label: &str, project: Option<&ProjectId>) -> Strin
     } else {
         format!("'stack:\"{}\"'", label.replace('\\', r"\\").replace('"', "\\\"").replace('\'', r"'\''"))
     };
-    let project = project.map(|id| format!(" --project-id {id}")).unwrap_or_default();
+    let project = project.map_or_default(|id| format!(" --project-id {id}"));
     format!("formwork destroy --query {query}{project}")
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn add_pending(forma: Option<&Forma>, records: &[StackRecord], all: &
         records.iter().map(|record| (record.doc.label.as_str(), &record.doc)).collect();
     for (stack, rows) in all {
         let flags = stack_flags.get(stack.as_str()).copied().unwrap_or_default();
-        let gained = docs.get(stack.as_str()).map(|doc| doc.gained_flags(flags)).unwrap_or_default();
+        let gained = docs.get(stack.as_str()).map_or_default(|doc| doc.gained_flags(flags));
         for row in rows {
             let key = (stack.as_str(), &row.type_name, &row.label);
             let policy = declared.get(&key).copied().unwrap_or_default().or(gained).policy();

@@ -64,7 +64,7 @@ pub fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, Contr
                 .or_else(|| by_terraform_name(name, all))
                 .or_else(|| near.map(Address::full))
                 .or_else(|| in_only_call(name, all));
-            let hint = meant.map(|meant| format!(" Did you mean `{meant}`?")).unwrap_or_default();
+            let hint = meant.map_or_default(|meant| format!(" Did you mean `{meant}`?"));
             Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}"))
                 .with_meta(serde_json::json!({ "refusal": "unknown-address" })))
         }

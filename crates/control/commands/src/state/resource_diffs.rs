@@ -272,7 +272,7 @@ impl Comparison<'_> {
                 }
                 (declared, drift)
             }
-            None => (change.diff.map(|diff| diff.desired).unwrap_or_default(), change.drift),
+            None => (change.diff.map_or_default(|diff| diff.desired), change.drift),
         };
         (drift.is_some() || !replaced_by.is_empty()).then(|| ResourceDiff {
             stack: stack.key.name.to_string(),

@@ -267,7 +267,7 @@ impl FormationViews {
         }
         let (template, found) = self.check_and_mask(record.template(&self.services.key)?);
         let outputs = record.doc.outputs.as_ref();
-        let credentials = outputs.map(|outputs| credential_outputs(&found, outputs)).unwrap_or_default();
+        let credentials = outputs.map_or_default(|outputs| credential_outputs(&found, outputs));
         let readable = Arc::new(MaskedTemplate { template: Arc::new(template), credentials });
         let bytes = record.doc.template.as_ref().map_or(0, |sealed| sealed.as_str().len());
         self.masked_templates.put(&record.id, record.original.version(), &readable, bytes);

@@ -37,7 +37,7 @@ impl Undoer<'_> {
         let trial = self.planner.consulted_plan(self.caller, input).await;
         input.desired = declared;
         // The real plan reports the error.
-        trial.map(|trial| pin(&trial.plan, input, adjustments, self.extent)).unwrap_or_default()
+        trial.map_or_default(|trial| pin(&trial.plan, input, adjustments, self.extent))
     }
 }
 

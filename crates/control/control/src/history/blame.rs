@@ -310,7 +310,7 @@ impl BlameSearch<'_> {
         history.conceal_earlier_values(row, &mut causes).await?;
         let mut all = Vec::new();
         for (path, cause) in causes {
-            let value = sent.at(&path).map(|value| value.masked()).unwrap_or_default();
+            let value = sent.at(&path).map_or_default(|value| value.masked());
             all.push((path, value, cause));
         }
         Ok(all)

@@ -47,7 +47,7 @@ impl Sought {
             } else {
                 continue;
             };
-            let was = before.as_ref().map(Stored::masked).unwrap_or_default();
+            let was = before.as_ref().map_or_default(Stored::masked);
             if *value == mask() || was == mask() {
                 return without_values;
             }

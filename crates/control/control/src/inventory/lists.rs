@@ -69,11 +69,11 @@ impl InventoryResource {
             stack: stack.to_owned(),
             label: row.label.to_string(),
             type_name: row.type_name.clone(),
-            target: row.target().map(ToString::to_string).unwrap_or_default(),
+            target: row.target().map_or_default(ToString::to_string),
             native_id: object.map(|object| object.native_id.clone()),
             group: group_of(row),
             managed: true,
-            properties: object.map(|object| object.sent.masked()).unwrap_or_default(),
+            properties: object.map_or_default(|object| object.sent.masked()),
             drift: None,
             read_at: None,
         }

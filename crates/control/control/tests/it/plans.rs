@@ -10,11 +10,7 @@ use serde_json::json;
 
 /// Reviews a change by its new `value`.
 fn review(request: &ReviewRequest) -> Option<Review> {
-    let new = request
-        .desired_properties
-        .as_ref()
-        .map(|desired| desired.expose()["value"].clone())
-        .unwrap_or_default();
+    let new = request.desired_properties.as_ref().map_or_default(|desired| desired.expose()["value"].clone());
     let old = &request.prior_properties["value"];
     match new.as_str() {
         Some("rejected") => {

@@ -121,7 +121,7 @@ impl Requirements {
     pub async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
         let record = RequirementsDoc::load(reader, &Self::id(project)).await?;
         let (doc, original) = record.map(|record| (record.doc, record.original)).unzip();
-        let (stacks, places) = doc.map(|doc| (doc.stacks, doc.places)).unwrap_or_default();
+        let (stacks, places) = doc.map_or_default(|doc| (doc.stacks, doc.places));
         Ok(Self { project: project.clone(), original, stacks, places })
     }
 

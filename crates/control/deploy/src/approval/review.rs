@@ -218,8 +218,7 @@ impl ReviewRecord {
     pub fn wrong_status(&self) -> ControlError {
         let id = &self.id;
         let doc = &self.doc;
-        let by =
-            doc.decision.as_ref().map(|decision| format!(" by {}", decision.by.name)).unwrap_or_default();
+        let by = doc.decision.as_ref().map_or_default(|decision| format!(" by {}", decision.by.name));
         let count = match doc.approvals_required {
             Some(required @ 2..) => format!(": it has {} of {required} approvals", doc.approvals.len()),
             _ => String::new(),
@@ -239,7 +238,7 @@ impl ReviewRecord {
             }
             ReviewStatus::Applied => {
                 let operation =
-                    doc.operation.as_ref().map(|operation| format!(", as `{operation}`")).unwrap_or_default();
+                    doc.operation.as_ref().map_or_default(|operation| format!(", as `{operation}`"));
                 let message = format!("The review was already applied{operation}, and does not run again.");
                 self.closed(message)
             }

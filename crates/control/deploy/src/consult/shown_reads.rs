@@ -95,7 +95,7 @@ impl ProviderPlanner {
         for (question, reads) in shown.into_iter().flat_map(|shown| &shown.group_reads) {
             provider_plan_cache.fresh.repeat_reads(*question, reads.clone());
         }
-        provider_plan_cache.files = shown.map(|shown| shown.files.clone()).unwrap_or_default();
+        provider_plan_cache.files = shown.map_or_default(|shown| shown.files.clone());
         provider_plan_cache
     }
 

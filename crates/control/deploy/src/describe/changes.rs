@@ -110,7 +110,7 @@ fn labels<'a>(plan: &'a Plan, rows: &'a HashMap<&RowId, &Row>) -> impl Fn(&RowRe
     let new_labels: HashMap<_, _> = new.map(|step| (&step.row, &step.label)).collect();
     move |row| match row {
         RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
-        RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
+        RowRef::New(_) => new_labels.get(row).map_or_default(ToString::to_string),
     }
 }
 

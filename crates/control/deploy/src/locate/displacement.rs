@@ -63,7 +63,7 @@ impl Displacements {
         may_replace: bool,
     ) -> Result<Option<Self>, ControlError> {
         match Self::decode_found(reader.object(&record_id(target)).await?) {
-            Ok(record) => Ok(Some(record.map(|record| record.doc).unwrap_or_default())),
+            Ok(record) => Ok(Some(record.map_or_default(|record| record.doc))),
             Err(_) if may_replace => Ok(None),
             Err(error) => Err(error.into()),
         }

@@ -132,7 +132,7 @@ impl<'a> Scopes<'a> {
                     let project = self.project_of(&row.stack).await?;
                     let Some((project, target)) = project.as_ref().zip(row.target()) else { continue };
                     let theirs = self.target(Location { project, stack: &row.stack, target }).await?;
-                    let roots = theirs.map(|target| Root::all_of(&target, hints)).unwrap_or_default();
+                    let roots = theirs.map_or_default(|target| Root::all_of(&target, hints));
                     if roots.iter().any(|other| other.directory == directory) {
                         owners.push(row);
                     }

@@ -477,7 +477,7 @@ impl RelocationCheck<'_> {
         notes: Vec<String>,
         hint: String,
     ) -> ControlError {
-        let path = target.map(|target| target.path.clone()).unwrap_or_default();
+        let path = target.map_or_default(|target| target.path.clone());
         let place = self.endpoints.desired.source_map.place(&path);
         let mut error = Diagnostic::error(ErrorCode::UnreadableResource, path, message).at(place).hint(hint);
         error.notes = notes;

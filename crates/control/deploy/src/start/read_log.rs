@@ -167,7 +167,7 @@ impl<'a> StackPlan<'a> {
         let is_own_step =
             |step: &&Step| step.is_target() && step.label.as_str() == name && step.after.is_some();
         if let Some(step) = self.prepared.plan.steps.iter().rfind(is_own_step) {
-            return step.as_target().config().map(|config| config.masked()).unwrap_or_default();
+            return step.as_target().config().map_or_default(|config| config.masked());
         }
         let targets: Vec<&Row> = self.prepared.rows.iter().filter(|row| row.is_target()).collect();
         stored_config(target_of(&targets, self.stack, name))

@@ -86,7 +86,7 @@ impl SentCodeAccess {
         if effects.is_empty() {
             return self.obstacle.clone();
         }
-        let before = self.obstacle.as_ref().map(|obstacle| format!("{obstacle}. Also, ")).unwrap_or_default();
+        let before = self.obstacle.as_ref().map_or_default(|obstacle| format!("{obstacle}. Also, "));
         Some(format!(
             "{before}such code could {}. To accept that, restart the server with `FORMWORK_ACCEPTED_RISKS={}`",
             effects.join("; it could "),

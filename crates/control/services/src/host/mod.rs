@@ -165,8 +165,7 @@ impl HostAccess {
                 let uses = if is_known {
                     format!("has a Unix socket on the server as its `{key}`")
                 } else {
-                    let mode =
-                        setting.mode_key.as_ref().map(|mode| format!(" and no `{mode}`")).unwrap_or_default();
+                    let mode = setting.mode_key.as_ref().map_or_default(|mode| format!(" and no `{mode}`"));
                     format!("has a secret `{key}`{mode}, so it may use a Unix socket on the server")
                 };
                 (uses, "the socket's directory", self.variables.sockets)

@@ -21,7 +21,7 @@ impl Searchable for SearchableRow<'_> {
             "native_id" => object.map(|object| object.native_id.as_str()),
             "managed" => return vec![truth(true)],
             "default" => return vec![truth(false)],
-            "tag" => return object.map(Tags::of_object).unwrap_or_default().field_values(),
+            "tag" => return object.map_or_default(Tags::of_object).field_values(),
             _ => None,
         };
         value.into_iter().map(Cow::Borrowed).collect()

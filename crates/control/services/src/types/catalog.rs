@@ -260,7 +260,7 @@ impl Catalog for TypeCatalog {
 
     /// The shapes of configuration that the targets of a namespace accept.
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
-        self.plugins.as_ref().map(|plugins| plugins.configs(namespace)).unwrap_or_default()
+        self.plugins.as_ref().map_or_default(|plugins| plugins.configs(namespace))
     }
 }
 

@@ -40,7 +40,7 @@ impl Values<'_> {
         let answered = answered.comparable();
         let sent = object.sent.comparable();
         let echo = object.echo.comparable();
-        let seen = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
+        let seen = step.before.as_ref().map_or_default(Stored::comparable);
         let states =
             UpdateValues { sent: &sent, echo: &echo, seen: &seen, desired: &desired, answered: &answered };
         let path = schema.properties.iter().find_map(|(name, property)| {

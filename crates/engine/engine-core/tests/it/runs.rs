@@ -20,7 +20,7 @@ fn chain() -> World {
 }
 
 fn code(run: &Run) -> String {
-    run.status().1.map(|failure| failure.code).unwrap_or_default()
+    run.status().1.map_or_default(|failure| failure.code)
 }
 
 #[test]

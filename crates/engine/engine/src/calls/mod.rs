@@ -427,8 +427,7 @@ impl Calls {
         if exists && let Some((row, refreshed)) = context.row.as_ref().zip(refreshed) {
             self.private.put(row, &read.type_name, &read.native_id, refreshed);
         }
-        let (sent, echo, ignored) =
-            owner.map(|owner| (owner.sent, owner.echo, owner.ignored)).unwrap_or_default();
+        let (sent, echo, ignored) = owner.map_or_default(|owner| (owner.sent, owner.echo, owner.ignored));
         let sent = sent.unwrap_or_else(Stored::empty_object);
         // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
         let may_omit = echo == read.prior && !self.registry.has_complete_reads(&read.type_name);
@@ -446,10 +445,10 @@ impl Calls {
         let declared = self.declared(read.step);
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
         let step = self.plan.step(read.step);
-        let pasted = step.filter(|_| ignored.is_some()).map(Step::pasted).unwrap_or_default();
+        let pasted = step.filter(|_| ignored.is_some()).map_or_default(Step::pasted);
         let mut answer = answer::read(raw, &secrecy, &config.redactor, rules, pasted);
         if let (ReadAnswer::Present { properties, .. }, Some(step)) = (&mut answer, step) {
-            let marked = read.prior.as_ref().map(|echo| marked_places(step, echo)).unwrap_or_default();
+            let marked = read.prior.as_ref().map_or_default(|echo| marked_places(step, echo));
             if !marked.is_empty() && !plugin.abilities(&read.type_name).keeps_private() {
                 let again = SpellingRead { calls: self, plugin: &*plugin, context, request, secrecy };
                 Box::pin(again.before_record(properties, &marked)).await;

@@ -201,9 +201,7 @@ impl Observer {
             let private = resolver.private(plugin, row, type_name, &target.name, native_id).await?;
             request = request.with_object(native_id.clone(), private);
             request.prior_properties = Some(without_secrets(prior));
-            places.extend(
-                resolver.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
-            );
+            places.extend(resolver.row(row).map_or_default(|row| secret_places(row, self.registry.hints())));
         }
         let wants_report = resolver.request.wants_reports && self.registry.gives_reports(type_name);
         if wants_report {

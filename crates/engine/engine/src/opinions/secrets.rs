@@ -176,7 +176,7 @@ impl<'a> SecretResolver<'a> {
             } else {
                 unknown_paths.push(path.clone());
             }
-            Ok(Some(Tree::Plain(known.map(|secret| secret.expose().clone()).unwrap_or_default())))
+            Ok(Some(Tree::Plain(known.map_or_default(|secret| secret.expose().clone()))))
         });
         let value = Secret::new(filled.and_then(Tree::into_plain).unwrap_or_default());
         Ok(OpenedProperties { value, unknown_paths, secret_paths, secrets })

@@ -39,7 +39,7 @@ impl Transition {
                 planned.try_map::<Infallible, Infallible>(&mut |_, _| Ok(Some(Tree::Plain(Json::Null))));
             known.and_then(Tree::into_plain)
         };
-        let prior = prior.map(without_secrets).unwrap_or_default();
+        let prior = prior.map_or_default(without_secrets);
         Self { prior, desired: desired.and_then(known).unwrap_or_default() }
     }
 

@@ -104,7 +104,7 @@ impl Observer {
         };
         Ok(EditAnswer {
             edited,
-            parcel: Secret::new(result.get_mut(PARCEL).map(Json::take).unwrap_or_default()),
+            parcel: Secret::new(result.get_mut(PARCEL).map_or_default(Json::take)),
             native_id: answer.native_id,
             properties: conceal(answer.properties, &[], secrecy),
             private: answer.private,

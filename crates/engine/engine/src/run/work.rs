@@ -226,7 +226,7 @@ impl Work {
         check: BoxFuture<'static, Option<Answer>>,
     ) {
         let calls = Arc::clone(&self.calls);
-        let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
+        let places = row.map_or_default(|row| places_after_write(row, calls.registry.hints()));
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
@@ -375,7 +375,7 @@ impl Work {
 
     /// The paths of a row's secrets; empty without a row.
     fn places_of(&self, row: Option<&Row>) -> SecretPlaces {
-        row.map(|row| secret_places(row, self.calls.registry.hints())).unwrap_or_default()
+        row.map_or_default(|row| secret_places(row, self.calls.registry.hints()))
     }
 
     /// The paths of the secrets in the plan's observation of an object that this operation adopts, and has not written.

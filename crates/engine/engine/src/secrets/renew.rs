@@ -114,8 +114,7 @@ impl SecretFetcher<'_> {
     /// The rows that a target refers to, as far as they can be loaded.
     async fn referred_rows(&self, target: &StoredTarget, settings: &[Setting]) -> Vec<Row> {
         let reader = self.store.reader();
-        let mut ids =
-            reader.row(&target.row).await.ok().flatten().map(|row| row.references).unwrap_or_default();
+        let mut ids = reader.row(&target.row).await.ok().flatten().map_or_default(|row| row.references);
         for setting in settings {
             if let SettingOrigin::Held(id) = &setting.origin {
                 ids.push(id.clone());

@@ -64,7 +64,7 @@ impl DeclaredRoot {
             };
             let paths = if known.is_some() { &mut secret } else { &mut unknown };
             paths.push(path.clone());
-            Ok(Some(Tree::Plain(known.map(|value| value.expose().clone()).unwrap_or_default())))
+            Ok(Some(Tree::Plain(known.map_or_default(|value| value.expose().clone()))))
         });
         let reads =
             attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));

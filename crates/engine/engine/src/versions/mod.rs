@@ -71,7 +71,7 @@ impl Provider {
     }
 
     fn default_version(&self) -> String {
-        self.versions.first().map(|installed| installed.version.clone()).unwrap_or_default()
+        self.versions.first().map_or_default(|installed| installed.version.clone())
     }
 
     /// The installed version that is closest to one and not older. Without such a version, that one itself.

@@ -116,7 +116,7 @@ async fn two_operations_share_a_rate_limit_fairly() {
         .fold(PlanMaker::create().stack("other"), |plan, number| plan.creates(&format!("n{number}"), &[]));
     assert_eq!(run(&engine, "narrow", narrow.plan(), Vec::new()).await, succeeded());
     assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
-    assert!(wide.finished().await == succeeded());
+    assert_eq!(wide.finished().await, succeeded());
 }
 
 #[tokio::test(start_paused = true)]

@@ -337,8 +337,7 @@ impl PlaintextSearch<'_> {
 
     /// Tries each beginning of a text that the `next` part could follow.
     fn find_at_start(&mut self, part: &Term, next: Option<&Term>, text: &str) {
-        let follower =
-            next.and_then(|next| self.value(next)).map(|value| as_text(&value)).unwrap_or_default();
+        let follower = next.and_then(|next| self.value(next)).map_or_default(|value| as_text(&value));
         let first = if next.is_some() { 0 } else { text.len() };
         for end in first..=text.len() {
             if !text.get(end..).is_some_and(|after| after.starts_with(follower.as_str())) {

@@ -362,7 +362,7 @@ impl<'a> Evidence<'a> {
             for element in new.iter().filter(|new| !is_in(old, new)) {
                 // An element of the baseline may have been extended.
                 let extended = lost.iter().position(|old| is_extended_to(old, element));
-                let known = extended.map(|at| texts_of(&lost[at])).unwrap_or_default();
+                let known = extended.map_or_default(|at| texts_of(&lost[at]));
                 if let Some(part) = self.managed(key, element, &known) {
                     expected.push(part);
                     _ = extended.map(|at| lost.remove(at));

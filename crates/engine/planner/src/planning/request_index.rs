@@ -79,7 +79,7 @@ impl TypeEntry {
     }
 
     pub(crate) fn abilities(&self) -> TypeAbilities {
-        self.rules.as_deref().map(TypeRules::abilities).unwrap_or_default()
+        self.rules.as_deref().map_or_default(TypeRules::abilities)
     }
 
     pub(crate) fn capabilities(&self) -> Option<&TypeCapabilities> {
@@ -484,7 +484,7 @@ impl<'a> RequestIndex<'a> {
 
     /// The abilities of a type that a declaration or a row has.
     pub(crate) fn abilities(&self, name: &TypeName) -> TypeAbilities {
-        self.kind_of(name).map(|kind| self.types[kind].abilities()).unwrap_or_default()
+        self.kind_of(name).map_or_default(|kind| self.types[kind].abilities())
     }
 
     /// Whether this stack's undeclared rows are removed. Never true for a stack that is only referred to.

@@ -33,12 +33,12 @@ pub fn add_edit<'p>(
     let name = row.map_or(RowRef::New(0), |row| RowRef::Existing(row.id.clone()));
     let type_name = row.map(|row| &row.type_name).or(object.map(|object| &object.type_name));
     let type_name = type_name.cloned().unwrap_or_else(|| "".into());
-    let target = object.map(|object| object.target.clone()).unwrap_or_default();
+    let target = object.map_or_default(|object| object.target.clone());
     let mut step = blank_step(stack, label, name, type_name, target, Action::Edit { role });
     step.id = StepId(narrow(plan.steps.len()));
     step.after_steps
         .extend(plan.steps.iter().rfind(|other| other.edit_role().is_some()).map(|other| other.id));
-    step.deletion_policy = object.map(|object| object.deletion_policy).unwrap_or_default();
+    step.deletion_policy = object.map_or_default(|object| object.deletion_policy);
     if let Some(row) = row {
         step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
         step.metadata.clone_from(row.declared_metadata());

@@ -26,14 +26,14 @@ pub struct RowMove<'a> {
 pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     let RowMove { row, from, to: (stack, to), label, neighbours } = *request;
     let object = row.current.as_ref();
-    let target = object.map(|object| object.target.clone()).unwrap_or_default();
+    let target = object.map_or_default(|object| object.target.clone());
     let action = Action::Rename { from: row.label.clone() };
     let mut step =
         blank_step(stack, label, RowRef::Existing(row.id.clone()), row.type_name.clone(), target, action);
     if *stack != row.stack {
         step.patch = Patch::of_move((&from.name, &to.name), ("", ""));
     }
-    step.deletion_policy = object.map(|object| object.deletion_policy).unwrap_or_default();
+    step.deletion_policy = object.map_or_default(|object| object.deletion_policy);
     step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
     step.metadata.clone_from(row.declared_metadata());
     step.position = row.position;

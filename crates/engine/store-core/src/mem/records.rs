@@ -26,7 +26,7 @@ impl MemTables<'_> {
     }
 
     fn links_of(&self, id: &str) -> Vec<Link> {
-        self.state.objects.get(id).map(|kept| kept.links.clone()).unwrap_or_default()
+        self.state.objects.get(id).map_or_default(|kept| kept.links.clone())
     }
 }
 
@@ -73,7 +73,7 @@ impl ObjectTables for MemTables<'_> {
     }
 
     fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {
-        let before = self.state.objects.get(&object.id).map(|kept| kept.keys.clone()).unwrap_or_default();
+        let before = self.state.objects.get(&object.id).map_or_default(|kept| kept.keys.clone());
         let at = |key| (place(object.project.as_ref()), object.type_name.clone(), key);
         for key in before {
             self.state.keys.remove(&at(key));

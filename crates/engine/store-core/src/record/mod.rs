@@ -237,7 +237,7 @@ impl std::fmt::Debug for Original {
 #[error(
     "The {type_name} record `{id}` cannot be read{}. If a newer Formwork wrote it, upgrade. Otherwise it is damaged: \
      {remedy}.",
-    member.as_ref().map(|member| format!(" at `{member}`")).unwrap_or_default()
+    member.as_ref().map_or_default(|member| format!(" at `{member}`"))
 )]
 pub struct UnreadableRecord {
     /// Its id.

@@ -82,10 +82,10 @@ async fn packed_records_are_read_as_the_memory_store_has_them() {
     let ours = store.reader();
     let theirs = memory.reader();
     assert_eq!(ours.logical_digest().await.unwrap(), theirs.logical_digest().await.unwrap());
-    assert!(ours.rows(&"s".into()).await.unwrap() == theirs.rows(&"s".into()).await.unwrap());
+    assert_eq!(ours.rows(&"s".into()).await.unwrap(), theirs.rows(&"s".into()).await.unwrap());
     for id in ["one", "two"].map(given::id) {
-        assert!(ours.plan(&id).await.unwrap() == theirs.plan(&id).await.unwrap());
-        assert!(ours.journal(&id).await.unwrap() == theirs.journal(&id).await.unwrap());
+        assert_eq!(ours.plan(&id).await.unwrap(), theirs.plan(&id).await.unwrap());
+        assert_eq!(ours.journal(&id).await.unwrap(), theirs.journal(&id).await.unwrap());
         for (after, limit) in [(0, 5_000), (0, 1), (2, 30), (650, 256), (1_199, 3), (1_890, 20), (2_401, 9)] {
             let page = ours.events(&id, after, limit).await.unwrap();
             assert_eq!(page, theirs.events(&id, after, limit).await.unwrap(), "{after}, {limit}");

@@ -37,7 +37,7 @@ fn child() {
 
 async fn write_for_ever(store: Arc<SqliteStore>, operation: String) {
     let guard = given::begun(&*store, given::begin(&operation, &[&operation])).await;
-    for sequence in 1.. {
+    for sequence in 1..=u64::MAX {
         let name = format!("{operation}-{sequence}");
         let unit = Unit {
             entries: vec![given::entry(&operation, sequence)],

@@ -122,7 +122,7 @@ fn path_arguments<'a>(operator: &str, arguments: Node<'a>) -> Vec<&'a str> {
     let paths = match operator {
         "missing" if first.is_array() => first.items(),
         "missing" if arguments.is_array() => arguments.items(),
-        "missing_some" => arguments.items().get(1).map(|list| list.items()).unwrap_or_default(),
+        "missing_some" => arguments.items().get(1).map_or_default(|list| list.items()),
         _ => vec![first],
     };
     paths.into_iter().filter_map(Node::text).collect()

@@ -19,7 +19,7 @@ const CONNECTION: [(&str, &[&str]); 6] = [
 /// Checks a provider's `config`. Stored providers may have any, so nothing here is an error.
 pub(crate) fn check_config(provider: Node<'_>, findings: &mut Findings) {
     let kind = provider.member("provider").and_then(Node::text);
-    for (name, value) in provider.member("config").map(Node::members).unwrap_or_default() {
+    for (name, value) in provider.member("config").map_or_default(Node::members) {
         let readers = CONNECTION.iter().find(|(key, _)| *key == name).map(|(_, kinds)| *kinds);
         let problem = match kind {
             _ if value.is_null() => continue,

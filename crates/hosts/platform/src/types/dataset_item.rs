@@ -84,7 +84,7 @@ impl PlatformType for DatasetItem {
 
     /// Checks each message of `input`.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
-        let messages = properties.member("input").map(Node::items).unwrap_or_default();
+        let messages = properties.member("input").map_or_default(Node::items);
         for (index, message) in messages.into_iter().enumerate() {
             check_message(message, &Path::of(["input"]).index(index), findings);
         }

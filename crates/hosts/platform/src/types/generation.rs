@@ -150,12 +150,7 @@ fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError>
     }
     // Without a trace the transcript has no steps.
     let trace = shown["trace_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
-    let trace = trace
-        .as_ref()
-        .map(Document::from_object)
-        .transpose()?
-        .map(|trace| trace.masked())
-        .unwrap_or_default();
+    let trace = trace.as_ref().map(Document::from_object).transpose()?.map_or_default(|trace| trace.masked());
     let steps = trace["steps"].as_array().map_or(&[][..], Vec::as_slice);
     let mut transcript = json!({
         "generation_id": id,

@@ -98,7 +98,7 @@ impl PlatformType for IngestionRule {
             }
             _ => {}
         }
-        let presets = properties.member("preset_parameters").map(Node::members).unwrap_or_default();
+        let presets = properties.member("preset_parameters").map_or_default(Node::members);
         for (name, _) in presets.into_iter().filter(|(name, _)| RESERVED.contains(name)) {
             let message = format!(
                 "preset_parameters cannot contain the reserved key \"{name}\" — it is injected by ingestion"

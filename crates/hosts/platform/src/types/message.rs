@@ -265,7 +265,7 @@ pub(super) fn insert(
     system.insert(POSITION.to_owned(), json!(count_messages(tx, &project, conversation_id)? + 1));
     system.insert(CONVERSATION_ID.to_owned(), json!(conversation_id));
     let entry = catalog.entry("message");
-    let links = entry.map(|entry| entry.links(content.properties.expose(), &system)).unwrap_or_default();
+    let links = entry.map_or_default(|entry| entry.links(content.properties.expose(), &system));
     let id = new_id("msg");
     tx.insert(NewObject {
         doc: Document::seal(key, &id, &content.properties, &content.secrets, system).to_json(),

@@ -62,7 +62,7 @@ fn objects(required: &[&str]) -> Json {
 
 /// Reports elements of a list that are known not to be strings.
 fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
-    for (index, item) in list.map(Node::items).unwrap_or_default().into_iter().enumerate() {
+    for (index, item) in list.map_or_default(Node::items).into_iter().enumerate() {
         if !item.is_expression() && item.text().is_none() {
             let path = at.index(index);
             findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));
@@ -72,7 +72,7 @@ fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
 
 /// Reports members of an object that are known not to be strings.
 fn check_text_members(properties: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
-    for (name, member) in properties.map(Node::members).unwrap_or_default() {
+    for (name, member) in properties.map_or_default(Node::members) {
         if !member.is_expression() && member.text().is_none() {
             let path = at.key(name);
             findings.error(ErrorCode::WrongType, path.clone(), format!("`{path}` must be a string"));

@@ -143,7 +143,7 @@ impl PlatformType for Quota {
         let scope = text("scope")?;
         let metric = text("metric")?;
         let window = text("window")?;
-        let of = text("scope_ref").map(|id| format!(" '{id}'")).unwrap_or_default();
+        let of = text("scope_ref").map_or_default(|id| format!(" '{id}'"));
         let message = format!(
             "A quota on {metric} for scope \"{scope}\"{of} and window \"{window}\" already exists in this project."
         );

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 /// Returns a directory in `root` that holds exactly the plugin's files.
 pub(super) fn into(root: &Path, plugin: &BuiltInPlugin) -> io::Result<PathBuf> {
-    let generated = plugin.generated.map(|schema| (schema.files)()).unwrap_or_default();
+    let generated = plugin.generated.map_or_default(|schema| (schema.files)());
     let mut files: Vec<(&str, &str)> = plugin.files.to_vec();
     files.extend(generated.iter().map(|(path, text)| (path.as_str(), text.as_str())));
     let directory = root.join(format!("{}-{}-{}", plugin.name, plugin.version, digest(&files)));

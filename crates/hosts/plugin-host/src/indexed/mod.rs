@@ -130,7 +130,7 @@ impl IndexedTypes {
 
     /// The configuration classes of its targets; none if the table is damaged.
     pub(crate) fn configs(&self) -> &[ConfigDescriptor] {
-        self.table().map(|table| table.configs.as_slice()).unwrap_or_default()
+        self.table().map_or_default(|table| table.configs.as_slice())
     }
 
     /// The table's entries for the types that `narrowing` asks for.
@@ -180,7 +180,7 @@ impl IndexedTypes {
         unavailable: Option<String>,
     ) -> Result<PluginTypeRules, Fault> {
         let announcement = self.report.announcement.as_ref();
-        let types = announcement.map(|report| report.types.as_slice()).unwrap_or_default();
+        let types = announcement.map_or_default(|report| report.types.as_slice());
         let mut capabilities = match types.binary_search_by(|served| served.name.cmp(name)) {
             Ok(at) => types[at].capabilities.clone(),
             Err(_) if unavailable.is_some() => formwork_core_model::TypeCapabilities::of_plugin(),

@@ -193,5 +193,5 @@ fn misspelt<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> Option<St
 /// A "did you mean" suffix for a message; empty if no known name is similar.
 fn suggestion<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> String {
     let near = Suggest::default().nearest(wanted, known);
-    near.map(|near| format!(": did you mean `{near}`?")).unwrap_or_default()
+    near.map_or_default(|near| format!(": did you mean `{near}`?"))
 }

@@ -28,7 +28,7 @@ fn verify(directory: &Path) -> Result<Verified, VerifyError> {
 
 fn shown(found: &Verified) -> String {
     let line = |kind: &str, mistake: &Mistake| {
-        let place = mistake.place.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default();
+        let place = mistake.place.map_or_default(|(line, column)| format!(":{line}:{column}"));
         format!("{}{place}: {kind}{}\n", mistake.file, mistake.message)
     };
     let errors = found.mistakes.iter().map(|mistake| line("", mistake));

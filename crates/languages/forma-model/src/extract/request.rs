@@ -60,7 +60,7 @@ impl ExtractRequest<'_> {
     pub fn safeguards_of(&self, resource: &FoundResource) -> Safeguards {
         let Some(label) = resource.managed_stack() else { return Safeguards::default() };
         let stack = self.stacks.iter().find(|stack| *stack.label == *label);
-        Safeguards::giving(resource.deletion_policy, stack.map(|stack| stack.safeguards).unwrap_or_default())
+        Safeguards::giving(resource.deletion_policy, stack.map_or_default(|stack| stack.safeguards))
     }
 }
 

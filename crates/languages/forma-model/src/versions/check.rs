@@ -81,7 +81,7 @@ fn unknown_version_error(
         let key = VERSION_KEYS.into_iter().find(|key| target.config.at(&Path::of([key])).is_some())?;
         Some(target.path.key("Config").key(key))
     });
-    let adding = adding.map(|command| format!("; `{command}` adds another")).unwrap_or_default();
+    let adding = adding.map_or_default(|command| format!("; `{command}` adds another"));
     Diagnostic::error(ErrorCode::InvalidValue, path.unwrap_or_default(), error.to_string())
         .refined(ErrorCode::UnknownApiVersion)
         .hint(error.hint() + &adding)

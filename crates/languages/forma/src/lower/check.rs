@@ -55,7 +55,7 @@ impl Walk<'_, '_, '_> {
                 let candidates =
                     self.stacks.keys().filter(|(of, _)| of == type_name).map(|(_, label)| &**label);
                 let hint = Suggest::default().hint(label, sorted(candidates));
-                let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+                let hint = hint.map_or_default(|hint| format!(" ({hint})"));
                 Err(format!(
                     "There is no resource `{label}` of type `{type_name}` in the forma{hint}: add it to \
                      `forma {{ }}`, or set `stack` if it is in another stack"

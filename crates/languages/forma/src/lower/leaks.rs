@@ -231,7 +231,7 @@ impl StringGuard for Leaks {
             }
             for result in &call.results {
                 self.0.has_rendered.set(self.0.has_rendered.get() || has_members(result));
-                let frames = pieces(result).map(|(_, frames)| frames).unwrap_or_default();
+                let frames = pieces(result).map_or_default(|(_, frames)| frames);
                 if frames.iter().any(|frame| frame.contains('\\')) {
                     return Err(RENDERED.to_owned());
                 }

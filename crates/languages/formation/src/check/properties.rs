@@ -190,7 +190,7 @@ impl Check<'_, '_, '_> {
             .note(format!("allowed: {allowed}"));
         diagnostic.hint = self.suggest.hint(name, info.schema.names());
         let node = member_node(declared.node, index, name).1;
-        let span = node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default();
+        let span = node.map_or_default(|node| node.key.unwrap_or(node.span));
         self.report.push(span, diagnostic);
     }
 
@@ -209,7 +209,7 @@ impl Check<'_, '_, '_> {
             _ => None,
         };
         let node = member_node(self.declared.node, index, name).1;
-        self.report.push(node.map(|node| node.span).unwrap_or_default(), diagnostic);
+        self.report.push(node.map_or_default(|node| node.span), diagnostic);
     }
 
     /// Reports a value that is not among the allowed ones.
@@ -221,7 +221,7 @@ impl Check<'_, '_, '_> {
         let wrong = value.as_str().unwrap_or_default();
         diagnostic.hint = self.suggest.hint(wrong, texts.iter().map(String::as_str));
         let node = member_node(self.declared.node, index, name).1;
-        self.report.push(node.map(|node| node.span).unwrap_or_default(), diagnostic);
+        self.report.push(node.map_or_default(|node| node.span), diagnostic);
     }
 
     /// Reports the required properties that are absent. An explicit null counts as present.
@@ -247,7 +247,7 @@ impl Check<'_, '_, '_> {
 }
 
 fn key_span(node: Option<&SourceNode>) -> Span {
-    node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default()
+    node.map_or_default(|node| node.key.unwrap_or(node.span))
 }
 
 /// Whether a value has the JSON type of a property. An unknown value passes.

@@ -119,7 +119,7 @@ impl Checker<'_> {
         if let Some(info) = self.types.get(&TypeName::from(name.as_str())) {
             let Some(why) = info.rules.unavailable() else { return Some(info) };
             let message = format!("`{name}` cannot be used now: {why}");
-            let span = declared.map(Item::span).unwrap_or_default();
+            let span = declared.map_or_default(Item::span);
             self.error(span, ErrorCode::TypeUnavailable, path.key("type"), message);
             return None;
         }
@@ -152,7 +152,7 @@ impl Checker<'_> {
             }
             why => why.told(&type_name, path.key("type"), &mut self.suggest),
         };
-        self.report.push(declared.map(Item::span).unwrap_or_default(), diagnostic);
+        self.report.push(declared.map_or_default(Item::span), diagnostic);
         None
     }
 

@@ -358,10 +358,10 @@ impl Run {
             expires_at: expires_at.0,
             call: call.clone(),
             destination,
-            parameters: offer.map(|offer| offer.spec.parameters.clone()).unwrap_or_default(),
+            parameters: offer.map_or_default(|offer| offer.spec.parameters.clone()),
             tool_id: offer.and_then(Offer::tool_id).cloned(),
             action: offer.and_then(|offer| offer.action.clone()),
-            reasoning: self.state.steps.last().map(|step| step.text.clone()).unwrap_or_default(),
+            reasoning: self.state.steps.last().map_or_default(|step| step.text.clone()),
         });
         Ok(told)
     }

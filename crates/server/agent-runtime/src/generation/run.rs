@@ -358,12 +358,9 @@ impl Run {
             trace_id: self.state.trace_id.clone(),
             agent_version: self.state.agent_version,
             model: model.cloned().unwrap_or_default(),
-            content: steps.last().map(|step| step.text.clone()).unwrap_or_default(),
+            content: steps.last().map_or_default(|step| step.text.clone()),
             object,
-            finish_reason: steps
-                .last()
-                .map(|step| step.finish_reason.as_str().to_owned())
-                .unwrap_or_default(),
+            finish_reason: steps.last().map_or_default(|step| step.finish_reason.as_str().to_owned()),
             stop_reason: stop_reason.unwrap_or_default().to_owned(),
             response_messages: self.state.response_messages(),
             pending: self.pending.clone(),

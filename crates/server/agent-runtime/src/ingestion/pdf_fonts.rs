@@ -63,7 +63,7 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
     }
     // In `Differences`, a number sets the code, and each following name takes the next code.
     let mut code = 0_i64;
-    for item in changes.map(|dictionary| array(document, dictionary, b"Differences")).unwrap_or_default() {
+    for item in changes.map_or_default(|dictionary| array(document, dictionary, b"Differences")) {
         match item {
             Object::Integer(next) => code = *next,
             Object::Name(name) => {

@@ -374,10 +374,8 @@ async fn discover(
     let body: wire::Discover = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let control = app.control.clone();
-    let types: Vec<String> = query
-        .text_or_empty(TYPES.name)
-        .map(|types| types.split(',').map(str::to_owned).collect())
-        .unwrap_or_default();
+    let types: Vec<String> =
+        query.text_or_empty(TYPES.name).map_or_default(|types| types.split(',').map(str::to_owned).collect());
     let found = detached(async move {
         control.discovery.discover_types(&principal, project.as_ref(), body.target.as_deref(), &types).await
     });

@@ -38,7 +38,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The body's schema. Every field but `project_id` accepts any value, because reporting invalid ones is the route's job.
 fn body() -> Json {
-    let mut body = openapi_schemas().shift_remove("orchestration").map(|all| all.create).unwrap_or_default();
+    let mut body = openapi_schemas().shift_remove("orchestration").map_or_default(|all| all.create);
     if let Some(properties) = body["properties"].as_object_mut() {
         properties.retain(|name, _| FIELDS.contains(&name.as_str()));
         let checked = properties.iter_mut().filter(|(name, _)| *name != "project_id");

@@ -422,7 +422,7 @@ impl<S: Send + Sync> FromRequestParts<S> for PathIds {
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Infallible> {
         let read = Path::<BTreeMap<String, String>>::from_request_parts(parts, state).await;
-        Ok(Self(read.map(|Path(ids)| ids).unwrap_or_default()))
+        Ok(Self(read.map_or_default(|Path(ids)| ids)))
     }
 }
 

@@ -154,5 +154,5 @@ async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -
         targets: report.targets,
         command_id: Some(report.operation.to_string()),
     };
-    json(StatusCode::OK, &reaping.map(view).unwrap_or_default())
+    json(StatusCode::OK, &reaping.map_or_default(view))
 }

@@ -37,7 +37,7 @@ fn described(plan: &Value) -> Vec<String> {
             change.logical_id,
             effect.shown_action.as_str(),
             if effect.destroys { ", destroys" } else { "" },
-            effect.new_deletion_policy.as_ref().map(|policy| format!(", to {policy}")).unwrap_or_default(),
+            effect.new_deletion_policy.as_ref().map_or_default(|policy| format!(", to {policy}")),
             json!(change.cause.iter().map(|link| link.kind).collect::<Vec<_>>()),
         )
     };

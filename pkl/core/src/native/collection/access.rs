@@ -192,7 +192,7 @@ fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let items = SmallVec::<Value, 4>::from_slice_copy(items(vm, this));
+    let items = SmallVec::<Value, 4>::from(items(vm, this));
     args::join(vm, &items, args[0])
 }
 

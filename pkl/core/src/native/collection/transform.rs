@@ -32,7 +32,7 @@ pub(in super::super) static METHODS: Table = shared! {
 /// Applies `function` to each item, with the index as first argument if `indexed` is set.
 #[inline(always)]
 fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Few> {
-    let mut all = Few::from_slice_copy(items(vm, this));
+    let mut all = Few::from(items(vm, this));
     for (position, item) in all.iter_mut().enumerate() {
         *item = if indexed {
             vm.apply(function, &[args::count(position), *item])?

@@ -322,10 +322,7 @@ pub(crate) fn source(value: &Tree) -> String {
             text + "}"
         }
         Tree::Typed(typed) if value.render_directive().is_some() => {
-            format!(
-                "new RenderDirective {{ text = {} }}",
-                typed.property("text").map(source).unwrap_or_default()
-            )
+            format!("new RenderDirective {{ text = {} }}", typed.property("text").map_or_default(source))
         }
         Tree::Typed(typed) => {
             let module = if &*typed.class.module == MODULE { "" } else { "xml." };

@@ -156,7 +156,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
     };
     // Helm may have generated other values since it got the release back.
     let found = if is_owned_by_helm { None } else { find(session, identity).await? };
-    let stored = found.map(|found| found.live).unwrap_or_default();
+    let stored = found.map_or_default(|found| found.live);
     // A request to regenerate can be withdrawn until an object has got one of its values.
     let withdrawn = before_unused_renewal(session, &stored).await?;
     let withdrawn = withdrawn.filter(|before| requests_of(&entries_in(before)) == requests_of(&entries));
@@ -243,7 +243,7 @@ fn live_value(entry: &Entry, live: &Json) -> Option<String> {
 /// A release's Secret of generated values; null if it has none.
 pub(super) async fn stored_secret(session: &Session, release: &ReleaseName) -> Result<Json, Failure> {
     let identity = identity_of("v1", "Secret", &release.namespace, &secret_name(&release.name));
-    Ok(find(session, &identity).await?.map(|found| found.live).unwrap_or_default())
+    Ok(find(session, &identity).await?.map_or_default(|found| found.live))
 }
 
 pub(super) fn entries_in(secret: &Json) -> Vec<Entry> {

@@ -101,7 +101,7 @@ pub(super) async fn is_visibly_owned_by_helm(
 
 /// The content of a record; `None` if it is gone or cannot be read.
 async fn load(session: &Session, identity: &Identity) -> Result<Option<Json>, Failure> {
-    let live = find(session, identity).await?.map(|found| found.live).unwrap_or_default();
+    let live = find(session, identity).await?.map_or_default(|found| found.live);
     let stored = text(&live["data"]["release"]);
     // Helm encodes its record in base64, and a Secret encodes that again.
     Ok(match &*identity.kind {

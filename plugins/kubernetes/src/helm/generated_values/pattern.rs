@@ -166,7 +166,7 @@ impl Pattern {
                 salt.copy_from_slice(&sha256_hex(value.as_bytes()).as_bytes()[..16]);
                 let hash =
                     bcrypt::hash_with_salt(STANDARD.decode(&password).unwrap_or_default(), HASH_COST, salt);
-                *password = hash.map(|hash| hash.to_string()).unwrap_or_default();
+                *password = hash.map_or_default(|hash| hash.to_string());
             }
         }
         sealed

@@ -414,7 +414,7 @@ fn check_no_rename(drawn: &[&Entry], values: &Values, known: &Known) -> Result<(
     }
     let is_lost = |old: &&Entry| {
         let Some(value) = known.stored.get(&old.key) else { return false };
-        let parts = old.pattern.as_ref().map(|pattern| pattern.distinctive_parts(value)).unwrap_or_default();
+        let parts = old.pattern.as_ref().map_or_default(|pattern| pattern.distinctive_parts(value));
         let is_held = held.has(value) || !parts.is_empty() && parts.iter().all(|part| held.has(part));
         // A copy of another field was not the value's only place.
         let is_original = old.sources().iter().all(|source| old.is_place_of(source));

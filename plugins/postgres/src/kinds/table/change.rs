@@ -171,7 +171,7 @@ impl<'a> Parts<'a> {
     fn additions(&self, table: &str) -> Vec<(&'static str, String)> {
         let mut sql = Vec::new();
         let add = |part: &dyn Part| {
-            let name = part.name().map(|name| format!("CONSTRAINT {} ", name.quoted())).unwrap_or_default();
+            let name = part.name().map_or_default(|name| format!("CONSTRAINT {} ", name.quoted()));
             format!("ALTER TABLE {table} ADD {name}{}", part.definition(table))
         };
         // The primary key and the unique keys come before the foreign keys, which may refer to them.

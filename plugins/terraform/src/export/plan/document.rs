@@ -31,7 +31,7 @@ pub(super) fn write(layout: &Layout<'_>) -> Json {
         notes.push("the resources that the plan does not select are left out".to_owned());
     }
     let root = layout.sole_root().map(super::Place::report).filter(|report| !report.is_null());
-    let outputs = layout.sole_root().map(outputs).unwrap_or_default();
+    let outputs = layout.sole_root().map_or_default(outputs);
     let shown = ShownValues::from_objects(&objects, &outputs);
     let mut configuration = configuration::render(layout);
     shown.filter_configuration(&mut configuration);

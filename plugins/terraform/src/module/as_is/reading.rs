@@ -197,7 +197,7 @@ impl Runner {
         resolved.stored.has_attempted_sent_code = resolved.sent.is_some();
 
         // A state omits null outputs, and may have some that the code has lost.
-        let mut outputs = root.module.map(|module| module.manifest.outputs).unwrap_or_default();
+        let mut outputs = root.module.map_or_default(|module| module.manifest.outputs);
         for name in state["outputs"]
             .as_object()
             .into_iter()

@@ -82,7 +82,7 @@ impl Sharing {
 
     /// The caller for whom a target's scope is asked.
     pub(super) fn caller(&self, directory: &Path) -> Caller {
-        self.operation(directory).map(Caller::of_operation).unwrap_or_default()
+        self.operation(directory).map_or_default(Caller::of_operation)
     }
 }
 
@@ -377,7 +377,7 @@ fn family(sharing: &Sharing, root: &Root, needed: &NeededProvider, launch: &Laun
         Sharing::Request { project, request } => format!("{request} {}", project.as_str()),
     };
     // A process stays in its directory when another takes the path, as a fresh checkout does.
-    let inode = needed.directory.metadata().map(|found| found.ino()).unwrap_or_default().to_le_bytes();
+    let inode = needed.directory.metadata().map_or_default(|found| found.ino()).to_le_bytes();
     let mut parts = vec![
         inode.as_slice(),
         owner.as_bytes(),

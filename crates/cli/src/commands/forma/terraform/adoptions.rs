@@ -163,7 +163,7 @@ impl Import<'_> {
                 )));
             }
             let empty = || json!({"address": call, "lineage": state["lineage"], "resources": []});
-            let passed = self.root.as_ref().map(|root| root.passed_providers(call)).unwrap_or_default();
+            let passed = self.root.as_ref().map_or_default(|root| root.passed_providers(call));
             let instance = instance_of_call(&state, call, &passed).map_or_else(empty, Secret::into_exposed);
             Ok(self.adoption(MODULE_TYPE, call, instance))
         };

@@ -146,7 +146,7 @@ impl Import<'_> {
 
     /// The values of the secret variables that the forma declares.
     fn secrets(&self) -> Vec<Assignment> {
-        self.root.as_ref().map(|root| root.secrets(&code::with_imports(&self.main))).unwrap_or_default()
+        self.root.as_ref().map_or_default(|root| root.secrets(&code::with_imports(&self.main)))
     }
 
     /// Evaluates the forma. Without an environment for them, it gets the variable files and the workspace directly.
@@ -265,7 +265,7 @@ impl Import<'_> {
             return Err(CommandError::Unavailable(message.to_owned()));
         }
         project::provide(&arguments.out, &written.packages, self.providers.pins()).await?;
-        let text = written.files.first().map(|file| file.text.as_str()).unwrap_or_default();
+        let text = written.files.first().map_or_default(|file| file.text.as_str());
         self.write_main(&code::with_relative_directory(
             text,
             &self.input.directory,

@@ -102,7 +102,7 @@ impl RequiredProvider<'_> {
         let copy = copies.join(self.source);
         let Some(newest) = installed.first() else {
             if !has_source && !copy.is_dir() {
-                let version = self.theirs.as_ref().map(|version| format!("@{version}")).unwrap_or_default();
+                let version = self.theirs.as_ref().map_or_default(|version| format!("@{version}"));
                 return Err(CommandError::Unavailable(format!(
                     "the provider `{0}` is not installed, and `{1}` has no copy of it. Run `{2} provider add {0}{version}`, \
                      or pass `--mirror DIR`",

@@ -176,7 +176,7 @@ impl Root {
             .configuration
             .of_kind("module")
             .find(|block| block.label(0) == address.strip_prefix("module."));
-        let passed = declared.map(|block| providers_of_call(&self.configuration, block)).unwrap_or_default();
+        let passed = declared.map_or_default(|block| providers_of_call(&self.configuration, block));
         // If one is passed twice, the shorter name wins.
         passed.into_iter().rev().map(|(own, root)| (root, own)).collect()
     }

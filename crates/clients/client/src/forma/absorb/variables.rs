@@ -111,7 +111,7 @@ impl<'a> VariableFiles<'a> {
     fn is_own(&self, number: usize) -> bool {
         let path = &self.paths[number];
         let project = self.of.host.context().project().ok().flatten();
-        let others = project.map(Project::other_environments).unwrap_or_default();
+        let others = project.map_or_default(Project::other_environments);
         if others.iter().flat_map(Project::var_files).any(|other| self.includes(other, path)) {
             return false;
         }

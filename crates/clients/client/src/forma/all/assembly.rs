@@ -102,7 +102,7 @@ impl<'a> Assembly<'a> {
         let listed = files::listed(context)?;
         let mut from = None;
         if let Some(file) = input.from {
-            let path = context.project()?.map(|project| project.path().to_owned()).unwrap_or_default();
+            let path = context.project()?.map_or_default(|project| project.path().to_owned());
             let position = listed.iter().position(|own| own.is(file));
             from = Some(position.ok_or_else(|| AllError::NotListed { file: file.to_owned(), path })?);
         }

@@ -103,7 +103,7 @@ impl ServerSandbox {
                 if let Some(database) = &self.database {
                     let logins = risks::try_logins(*kernel, database, &settings.data_dir).await?;
                     access.obstacle = risks::of_database(&logins);
-                    self.unchecked_hosts = logins.map(|logins| logins.unanswered).unwrap_or_default();
+                    self.unchecked_hosts = logins.map_or_default(|logins| logins.unanswered);
                 }
             }
             Ok((kernel, _)) => {

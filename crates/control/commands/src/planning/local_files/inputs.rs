@@ -157,7 +157,7 @@ impl LocalFiles<'_> {
 
     /// Whether a step declares the checksum of the `received` content, or without one that of the file on this disk.
     fn has_checksum(&self, step: &Step, file: &NamedFile, received: Option<&FileContent>) -> bool {
-        let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
+        let properties = step.after.as_ref().map_or_default(Planned::masked);
         checksums_beside(&properties, file).iter().any(|(_, text)| match received {
             Some(content) => Checksums::is_of_content(text, content),
             None => self.checksums.is_of(text, &file.location),
@@ -191,7 +191,7 @@ impl LocalFiles<'_> {
         let file_name = file.location.file_name().unwrap_or_default().to_string_lossy();
         let mentions_it = |other: &Step| {
             let mut is_mentioned = false;
-            let properties = other.after.as_ref().map(Planned::masked).unwrap_or_default();
+            let properties = other.after.as_ref().map_or_default(Planned::masked);
             for_each_text(&properties, &mut |text| is_mentioned |= text.contains(&*file_name));
             is_mentioned
                 && self.catalog.hints().upload(&other.type_name).is_none_or(|name| properties[name].is_null())

@@ -251,7 +251,7 @@ impl Origin {
     fn difference(&self, mode: Mode, stack: &StackDoc) -> Option<String> {
         let label = &stack.label;
         if let Some(other) = self.other_environment(stack) {
-            let own = self.environment.as_ref().map(|own| format!(", not to `{own}`")).unwrap_or_default();
+            let own = self.environment.as_ref().map_or_default(|own| format!(", not to `{own}`"));
             return Some(format!("The stack `{label}` belongs to the environment `{other}`{own}"));
         }
         if !self.is_known() {

@@ -23,7 +23,7 @@ pub(crate) struct UnconfirmedSafeguards {
 impl StackDoc {
     /// Its unconfirmed flags, each true or not set.
     pub(crate) fn unconfirmed_flags(&self) -> Safeguards {
-        self.unconfirmed_safeguards.map(|unconfirmed| unconfirmed.flags).unwrap_or_default()
+        self.unconfirmed_safeguards.map_or_default(|unconfirmed| unconfirmed.flags)
     }
 
     /// The flags that count for its rows without a declaration, if a forma declares it with `declared`. Its other flags do

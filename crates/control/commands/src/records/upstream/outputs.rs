@@ -105,7 +105,7 @@ impl DeclaredOutputs {
 
     /// The references in one output.
     pub(super) fn references(&self, name: &str) -> Vec<Ref> {
-        self.0.get(name).and_then(Option::as_ref).map(references).unwrap_or_default()
+        self.0.get(name).and_then(Option::as_ref).map_or_default(references)
     }
 
     /// Adds the rows of the stacks that the outputs refer to.

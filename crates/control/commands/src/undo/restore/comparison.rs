@@ -146,7 +146,7 @@ impl Expectation {
                 resource.demote(RestoreOutcome::NotChecked, &clause);
             }
         }
-        for part in after.live.map(|live| lost_parts(before, live)).unwrap_or_default() {
+        for part in after.live.map_or_default(|live| lost_parts(before, live)) {
             resource.demote(RestoreOutcome::NotRestored, &format!("it has lost {part}"));
         }
         resource.not_checked = unread.iter().map(ToString::to_string).collect();

@@ -27,7 +27,7 @@ pub(super) fn intended_report(
     plan: Option<&Plan>,
     catalog: &TypeCatalog,
 ) -> (Vec<ReportEntry>, Baseline) {
-    let mut by_change = plan.map(|plan| steps_by_change(changes, plan)).unwrap_or_default();
+    let mut by_change = plan.map_or_default(|plan| steps_by_change(changes, plan));
     let mut entries = Vec::new();
     let mut baseline = Baseline::default();
     for (id, change) in changes.iter().filter(|(_, change)| !applied.is_data_source(&change.now.type_name)) {
@@ -191,5 +191,5 @@ fn intended(change: &Change, losses: &[String], is_lost: bool, catalog: &TypeCat
 }
 
 fn policy_of(row: &Row) -> DeletionPolicy {
-    row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default()
+    row.current.as_ref().map_or_default(|object| object.deletion_policy)
 }

@@ -62,9 +62,9 @@ impl UndoScope for RollbackScope<'_> {
         let key = StackKey::new(project.clone(), stack.label.as_str());
         let mut empty =
             StackDesired::nothing(stack.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
-        empty.gained.policy = stack.doc().map(|doc| doc.unconfirmed_flags().policy()).unwrap_or_default();
+        empty.gained.policy = stack.doc().map_or_default(|doc| doc.unconfirmed_flags().policy());
         // A resource that is created again gets the present safeguards of its stack.
-        let of_stack = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
+        let of_stack = stack.doc().map_or_default(|doc| doc.safeguards.policy());
         for resource in resources.iter_mut().filter(|resource| resource.handling.follows.is_none()) {
             resource.deletion_policy = stricter(resource.deletion_policy, empty.gained.policy);
             if source_row(resource).is_some_and(|row| !changes[&row].now.is_live()) {

@@ -26,7 +26,7 @@ pub(super) struct Renderer {
 impl Renderer {
     /// Renders the input in the requested format, for the API versions that its targets use.
     pub(super) fn render(&self, mut input: ExtractInput) -> Result<ExtractedForma, ControlError> {
-        let manifests = self.schemas.as_ref().map(|schemas| schemas.versions()).unwrap_or_default();
+        let manifests = self.schemas.as_ref().map_or_default(|schemas| schemas.versions());
         let is_extensible = |namespace: &str| {
             self.schemas.as_ref().is_some_and(|schemas| schemas.adding_command(namespace).is_some())
         };

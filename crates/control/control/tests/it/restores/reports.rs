@@ -214,7 +214,7 @@ impl Bench {
         let asked =
             CommandQuery { project_id: None, query: Some(query.to_owned()).filter(|text| !text.is_empty()) };
         let found = self.world.control.history.commands(caller, &asked, &filter, 50).await;
-        found.map(|list| list.commands).unwrap_or_default()
+        found.map_or_default(|list| list.commands)
     }
 
     async fn failed_stacks(&self) -> Vec<String> {
@@ -350,7 +350,7 @@ async fn every_report_agrees_with_the_log_of_the_provider() {
             let admin = &bench.world.admin;
             let command = bench.status(admin, &id).await.unwrap();
             let restore = bench.status(admin, &restore_id(&id)).await;
-            let undo = restore.as_ref().map(summary).unwrap_or_default();
+            let undo = restore.as_ref().map_or_default(summary);
             let context = format!("seed {seed}, round {round}:\n{}\n{undo}\n{truth:?}", summary(&command));
 
             check_resources(&command, restore.as_ref(), &truth, &context);

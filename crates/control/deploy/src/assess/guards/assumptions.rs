@@ -560,7 +560,7 @@ fn is_as_planned(plan: &Plan, step: &Step, object: &Object, seen: &Stored) -> bo
 
 /// The names of the properties that differ from what the plan saw, in parentheses after a space.
 fn differences(step: &Step, live: &Stored) -> String {
-    let before = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
+    let before = step.before.as_ref().map_or_default(Stored::comparable);
     let live = live.comparable();
     let all = [&before, &live].into_iter().filter_map(|properties| properties.as_object());
     let names: BTreeSet<&str> = (all.flat_map(|members| members.keys()))

@@ -72,8 +72,8 @@ fn overwritten_path(step: &Step, row: &Row, seen: Option<&Observation>, pinned: 
         secrets.retain(|secret| !still_ignored.contains(secret));
     }
     let differs = |path: &Path| {
-        let one = updated.at(path).map(|value| value.masked()).unwrap_or_default();
-        let other = kept.at(path).map(|value| value.masked()).unwrap_or_default();
+        let one = updated.at(path).map_or_default(|value| value.masked());
+        let other = kept.at(path).map_or_default(|value| value.masked());
         !same(&one, &other)
     };
 

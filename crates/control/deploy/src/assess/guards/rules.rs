@@ -53,8 +53,7 @@ pub(crate) fn record(results: RuleResults, assessment: &mut Assessment) {
 /// One error for all rejections, which names the first.
 fn rejection(found: &Diagnostics) -> Option<ControlError> {
     let first = found.errors().next()?;
-    let place =
-        first.place.as_ref().map(|place| format!(" ({}:{})", place.file, place.line)).unwrap_or_default();
+    let place = first.place.as_ref().map_or_default(|place| format!(" ({}:{})", place.file, place.line));
     let more = match found.error_count() - 1 {
         0 => String::new(),
         count => format!(", and {count} more"),

@@ -240,7 +240,7 @@ impl<'a> PermissionCheck<'a> {
             // For a deleted object, only its former parent can matter.
             (Some(_), None) if Platform::srn_parent(&step.type_name).is_some() => {
                 let object = self.row(step).and_then(|row| row.current.as_ref());
-                sent = object.map(|object| object.sent.masked()).unwrap_or_default();
+                sent = object.map_or_default(|object| object.sent.masked());
                 Target::New(&sent)
             }
             (Some(id), None) => Target::Named(id.as_str()),

@@ -36,7 +36,7 @@ pub(super) async fn check(
 }
 
 fn cause(unapplied: &Unapplied, labels: &BTreeSet<Label>) -> String {
-    let first = labels.first().map(Label::as_str).unwrap_or_default();
+    let first = labels.first().map_or_default(Label::as_str);
     let resources = match labels.len() {
         0 | 1 => format!("`{first}`"),
         count => format!("`{first}` and {} more", count - 1),

@@ -77,7 +77,7 @@ impl RuleRunner {
     pub fn known_types(&self) -> KnownTypes<'_> {
         KnownTypes::new(
             &self.services.catalog,
-            self.services.rules.as_ref().map(|engine| engine.built_in_types()).unwrap_or_default(),
+            self.services.rules.as_ref().map_or_default(|engine| engine.built_in_types()),
         )
     }
 

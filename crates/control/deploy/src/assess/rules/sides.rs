@@ -115,8 +115,7 @@ impl<'a> Sides<'a> {
     /// The outputs among an object's members. Those that are computed from a secret among the `declared` ones are
     /// secret.
     fn outputs(&self, step: &Step, members: &Members, declared: &Json) -> Members {
-        let names =
-            self.catalog.get(&step.type_name).map(|rules| rules.provider_outputs()).unwrap_or_default();
+        let names = self.catalog.get(&step.type_name).map_or_default(|rules| rules.provider_outputs());
         if names.is_empty() || self.plan.is_group(&step.type_name) {
             return Members::new();
         }

@@ -74,7 +74,7 @@ impl PlanningBasis {
 /// The stored configuration of a target, with its secrets masked.
 pub(crate) fn stored_config(target: Option<&Row>) -> Json {
     let config = target.and_then(|target| target.as_target().config());
-    config.map(|config| config.masked()).unwrap_or_default()
+    config.map_or_default(|config| config.masked())
 }
 
 pub(crate) fn record_id(stack: &StackId) -> String {

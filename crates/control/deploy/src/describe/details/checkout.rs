@@ -27,7 +27,7 @@ pub(super) fn is_only_change(step: &Step, details: &ChangeDetails) -> bool {
 
 /// The sentence that tells users of such a step. There is none for the target of a root, which runs in the command's checkout.
 pub(in crate::describe) fn note(step: &Step) -> Option<String> {
-    let properties = step.after.as_ref().map(Planned::masked).unwrap_or_default();
+    let properties = step.after.as_ref().map_or_default(Planned::masked);
     let directory = properties[CONFIG][WORKING_DIRECTORY].as_str().unwrap_or_default();
     properties[CONFIG].get(NESTED_TARGETS).is_none().then(|| {
         format!(

@@ -96,7 +96,7 @@ impl KnownDrift {
         let id = record_id(stack);
         let (doc, original) = to_replace::<DriftDoc>(reader.object(&id).await?);
         let is_damaged = doc.is_none() && original.is_some();
-        let (findings, behind) = doc.map(|doc| (doc.findings, doc.behind)).unwrap_or_default();
+        let (findings, behind) = doc.map_or_default(|doc| (doc.findings, doc.behind));
         Ok(Self { id, original, findings, behind, is_damaged })
     }
 

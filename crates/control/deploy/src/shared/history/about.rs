@@ -147,7 +147,7 @@ impl Provenance {
 /// The name of the person, service account or sign-on rule behind a request.
 pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Option<String>, ControlError> {
     let owner = reader.object(principal.owner.as_str()).await?;
-    let names = owner.as_ref().map(StoredObject::names).unwrap_or_default();
+    let names = owner.as_ref().map_or_default(StoredObject::names);
     let name = if principal.via.is_job { names.actor() } else { names.username };
     Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
 }

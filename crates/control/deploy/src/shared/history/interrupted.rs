@@ -112,7 +112,7 @@ impl PendingRollback {
             }
             let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
             rollback.deletes.push(RollbackDelete {
-                stack: stack.map(|stack| Arc::clone(&stack.key.name)).unwrap_or_default(),
+                stack: stack.map_or_default(|stack| Arc::clone(&stack.key.name)),
                 type_name: step.type_name.clone(),
                 label: step.label.clone(),
                 native_id,

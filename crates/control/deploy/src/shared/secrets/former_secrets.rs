@@ -157,7 +157,7 @@ fn release_id(record: &str) -> String {
 
 /// The paths at which a plan may send secrets to the object that a step imports.
 fn declared_secret_paths(plan: &Plan, import: &Step, hints: &PluginHints) -> Vec<Path> {
-    let mut paths = import.before.as_ref().map(secret_paths_of).unwrap_or_default();
+    let mut paths = import.before.as_ref().map_or_default(secret_paths_of);
     let own = plan.steps.iter().skip(import.id.index()).filter(|step| step.row == import.row);
     for declared in own.filter_map(|step| step.after.as_ref()) {
         declared.for_each_leaf(&mut |path, leaf| {

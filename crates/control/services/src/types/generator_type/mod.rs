@@ -119,7 +119,7 @@ impl TypeRules for GeneratorRules {
             return;
         };
         if let Err(problem) = Settings::read(&self.schema.type_name, plain) {
-            report(problem.property.map(|name| Path::of([name])).unwrap_or_default(), problem.message);
+            report(problem.property.map_or_default(|name| Path::of([name])), problem.message);
         }
         let is_too_short =
             generator::lifetime_millis(properties).is_none_or(|millis| millis < MIN_LIFETIME_MILLIS);

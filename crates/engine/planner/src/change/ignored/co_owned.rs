@@ -242,7 +242,7 @@ fn walk(here: Occurrence<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Opt
 
 /// For each element of a list, the same element of another version of that list.
 fn partners_of(place: PathHints<'_>, elements: &[Stored], other: Option<Stored>) -> Vec<Option<Stored>> {
-    let others = other.map(items).unwrap_or_default();
+    let others = other.map_or_default(items);
     let own_views: Vec<_> = elements.iter().map(View::of).collect();
     let other_views: Vec<_> = others.iter().map(View::of).collect();
     let positions = place.partners(&own_views, &other_views, &|_| false);

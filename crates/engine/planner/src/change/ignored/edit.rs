@@ -30,7 +30,7 @@ fn put<L: ComparableLeaf>(
     let Some((first, rest)) = segments.split_first() else { return value };
     Some(match first {
         Segment::Key(name) => {
-            let mut members = tree.map(members).unwrap_or_default();
+            let mut members = tree.map_or_default(members);
             match put(members.get_mut(name).map(std::mem::take), rest, value) {
                 Some(member) => drop(members.insert(Arc::clone(name), member)),
                 None => drop(members.shift_remove(name)),
@@ -38,7 +38,7 @@ fn put<L: ComparableLeaf>(
             Tree::object(members)
         }
         Segment::Index(index) => {
-            let mut items = tree.map(items).unwrap_or_default();
+            let mut items = tree.map_or_default(items);
             let item = (*index < items.len()).then(|| items.remove(*index));
             if let Some(item) = put(item, rest, value) {
                 items.insert((*index).min(items.len()), item);

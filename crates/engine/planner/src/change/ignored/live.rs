@@ -45,7 +45,7 @@ impl Merge {
         let is_list = live_view.is_some_and(|view| view.item_count().is_some());
         let is_object = live_view.is_none_or(|view| view.member_count().is_some());
         if is_list {
-            return Some(self.list(path, place, own.map(items).unwrap_or_default(), items(live?)));
+            return Some(self.list(path, place, own.map_or_default(items), items(live?)));
         }
         if !is_object {
             return live?.into_plain().map(Tree::Plain);
@@ -64,8 +64,8 @@ impl Merge {
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> IndexMap<std::sync::Arc<str>, Tree<L>> {
-        let mut own = own.map(members).unwrap_or_default();
-        let mut live = live.map(members).unwrap_or_default();
+        let mut own = own.map_or_default(members);
+        let mut live = live.map_or_default(members);
         let names: indexmap::IndexSet<_> = own.keys().chain(live.keys()).cloned().collect();
         let mut merged = IndexMap::new();
         for name in names {

@@ -124,7 +124,7 @@ impl PatchMark {
     pub fn has_replaced_secret_of(&self, row: &Row, sources: &BTreeSet<RowId>, guess: bool) -> bool {
         let Some(object) = &row.current else { return false };
         let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
-        let ignored = ignored.map(|ignored| ignored.paths_in(&object.sent)).unwrap_or_default();
+        let ignored = ignored.map_or_default(|ignored| ignored.paths_in(&object.sent));
         let secrets = self.values.iter().filter(|value| has_secret(&value.before));
         secrets.filter(|value| !ignored.iter().any(|path| path.contains(&value.path))).any(|value| {
             let Some(former) = &value.sources else { return guess };
@@ -233,7 +233,7 @@ impl Earlier {
         {
             return self.diff_members(&path, after, changes);
         }
-        let before = old.map(Stored::masked).unwrap_or_default();
+        let before = old.map_or_default(Stored::masked);
         let (Some(Json::Array(answered)), Some(Json::Array(items))) =
             (self.echo.as_ref().map(Stored::masked), after.map(Planned::masked))
         else {
@@ -277,7 +277,7 @@ fn secret_sources(row: &Row, path: &Path) -> BTreeSet<RowId> {
 
 /// Whether a planned value is known to equal a stored one. An absent value counts as null.
 fn is_same(planned: Option<&Planned>, stored: Option<&Stored>) -> bool {
-    let stored = stored.map(Stored::comparable).unwrap_or_default();
+    let stored = stored.map_or_default(Stored::comparable);
     planned.map_or(Some(Json::Null), Planned::comparable).is_some_and(|planned| same(&planned, &stored))
 }
 

@@ -27,7 +27,7 @@ impl Merge {
                 }
             }
             (Json::Array(items), Json::Array(own)) => {
-                self.list(path, before.as_array().map(Vec::as_slice).unwrap_or_default(), items, own);
+                self.list(path, before.as_array().map_or_default(Vec::as_slice), items, own);
             }
             (_, Json::Null) => self.push(path.clone(), Amend::Add(changed_part(before, patched))),
             _ => {

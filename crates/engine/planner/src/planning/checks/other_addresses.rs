@@ -29,7 +29,7 @@ impl Checks<'_, '_> {
             let mut declared = index.nodes.iter().map(|node| node.resource);
             let target =
                 declared.find(|resource| resource.is_target() && resource.label.as_str() == new.as_str());
-            let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
+            let path = target.map_or_default(|resource| resource.path.clone());
             let place = target.and_then(|resource| index.request.desired.source_map.place(&resource.path));
             let settings = index.request.hints.clone_settings();
             let examples: Vec<String> =

@@ -152,7 +152,7 @@ fn supplies(after: &Planned, declared: &Expr, path: &Path) -> bool {
 }
 
 fn parent_of(path: &Path) -> Path {
-    path.segments().split_last().map(|(_, parent)| parent.iter().cloned().collect()).unwrap_or_default()
+    path.segments().split_last().map_or_default(|(_, parent)| parent.iter().cloned().collect())
 }
 
 /// Whether a step needs the value at a path. An imported object may have a write-only value that was never stored, and

@@ -193,7 +193,7 @@ impl RemovalPlanner<'_, '_, '_> {
     /// begins with the label.
     fn forget(&mut self, row: &Row, type_name: &TypeName, policy: DeletionPolicy, why: &str) -> Step {
         self.draft.pin_name(type_name);
-        let target = row.current.as_ref().map(|object| object.target.clone()).unwrap_or_default();
+        let target = row.current.as_ref().map_or_default(|object| object.target.clone());
         let mut step = self.removal_step(row, type_name, &target, Action::Forget);
         step.deletion_policy = policy;
         step.before = row.current.as_ref().map(|object| object.sent.clone());

@@ -74,7 +74,7 @@ impl<'a> Unreported<'a> {
         let article = if noun.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
         let secret = self.content.secret_property.as_deref().unwrap_or_default();
         let plain = self.content.properties.first().map_or("", String::as_str);
-        let mode = self.content.mode.as_ref().map(|mode| format!(", with `{mode}` 0600")).unwrap_or_default();
+        let mode = self.content.mode.as_ref().map_or_default(|mode| format!(", with `{mode}` 0600"));
         (
             format!("{article} {noun} with `{secret}` never reports"),
             format!("remove the reference, or give that {noun} its secret as `{plain}`{mode}"),

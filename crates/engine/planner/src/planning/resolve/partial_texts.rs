@@ -184,7 +184,7 @@ impl Resolver<'_, '_> {
             gaps.push(TextPart::Unknown(description.to_owned()));
             format!("{GAP}{}{GAP}", gaps.len() - 1)
         };
-        let name = |at: usize| references.get(at).map(|reference| names.name(reference)).unwrap_or_default();
+        let name = |at: usize| references.get(at).map_or_default(|reference| names.name(reference));
         let preview = formula.preview(&operands, &name, &mark);
         let pieces = preview.as_str()?.split(GAP);
         let gaps = gaps.into_inner();

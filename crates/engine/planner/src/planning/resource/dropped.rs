@@ -45,7 +45,7 @@ impl ResourcePlanner<'_, '_, '_> {
         if is_patched || !is_reconciled || !may_drop(case) {
             return Defaults::new();
         }
-        let ignored = case.node.ignored.as_ref().map(|ignored| ignored.paths_in(sent)).unwrap_or_default();
+        let ignored = case.node.ignored.as_ref().map_or_default(|ignored| ignored.paths_in(sent));
         defaults.retain(|(name, _)| !ignored.contains(&Path::of([name])));
 
         let mut has_secret = View::of(sent).has_secret();

@@ -150,7 +150,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         let mut step = self.draft.step(case, Action::Create);
         step.guard = match case.row {
             Some(_) if case.is_resolving() => Guard::None,
-            row => Guard::Absent { generation: row.map(|row| row.generation).unwrap_or_default() },
+            row => Guard::Absent { generation: row.map_or_default(|row| row.generation) },
         };
         step.patch = if case.is_resolving() { Patch::AtRuntime } else { Patch::None };
         if !inner.is_empty() {

@@ -242,7 +242,7 @@ impl WrittenRow {
 
     fn target(&self) -> TargetRev {
         let named = |name: &String| TargetRev { name: name.as_str().into(), revision: 0 };
-        self.target.as_ref().map(named).unwrap_or_default()
+        self.target.as_ref().map_or_default(named)
     }
 
     fn object(&self, native_id: &str) -> Object {

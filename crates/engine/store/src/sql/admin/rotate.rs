@@ -52,7 +52,7 @@ impl Ledger {
             }
             let record =
                 InstanceRecord { key_id: new.id().to_string(), inheritance: Some(old.bequeath(new)) };
-            let stored = tables.object(InstanceRecord::ID)?.map(|object| object.doc).unwrap_or_default();
+            let stored = tables.object(InstanceRecord::ID)?.map_or_default(|object| object.doc);
             let record = encode_over(&record, &stored);
             tables.execute(
                 "UPDATE objects SET doc = $1, version = version + 1, updated_at = $2 WHERE id = $3",

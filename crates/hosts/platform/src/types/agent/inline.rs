@@ -13,7 +13,7 @@ const BINDINGS: &str = "tool_bindings";
 
 /// An agent's inline tools, each with the path of its binding.
 fn tools(agent: Node<'_>) -> impl Iterator<Item = (Path, Node<'_>)> {
-    let bindings = agent.member(BINDINGS).map(Node::items).unwrap_or_default().into_iter().enumerate();
+    let bindings = agent.member(BINDINGS).map_or_default(Node::items).into_iter().enumerate();
     bindings.filter_map(|(index, binding)| Some((Path::of([BINDINGS]).index(index), binding.member("tool")?)))
 }
 

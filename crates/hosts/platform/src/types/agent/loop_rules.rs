@@ -17,7 +17,7 @@ pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
 }
 
 fn items<'a>(properties: Node<'a>, name: &str) -> Vec<Node<'a>> {
-    properties.member(name).map(Node::items).unwrap_or_default()
+    properties.member(name).map_or_default(Node::items)
 }
 
 /// Checks that a tool choice is one of the keywords, or an object that names a tool.

@@ -275,7 +275,7 @@ fn check_binding(properties: Node<'_>, findings: &mut Findings) {
 
 /// Checks that each binding has a `tool_id` or a valid inline tool.
 fn check_tool_bindings(tool_type: &TypeEntry, properties: Node<'_>, findings: &mut Findings) {
-    let bindings = properties.member("tool_bindings").map(Node::items).unwrap_or_default();
+    let bindings = properties.member("tool_bindings").map_or_default(Node::items);
     for (index, binding) in bindings.into_iter().enumerate() {
         let path = Path::of(["tool_bindings"]).index(index);
         if binding.is_expression() {
@@ -360,7 +360,7 @@ fn check_boundary_policy(properties: Node<'_>, findings: &mut Findings) {
 /// Rejects a boundary that denies the actions which stop `write_memory` in a later SOAT, while a wildcard lets the agent
 /// write here. Naming the action for entries, with either effect, shows which is meant.
 fn check_memory_denial(policy: Node<'_>, findings: &mut Findings) {
-    let statements = policy.member("statement").map(Node::items).unwrap_or_default();
+    let statements = policy.member("statement").map_or_default(Node::items);
     let has = |effect: &str, actions: &[&str]| {
         let is_listed = |action: Node<'_>| action.text().is_some_and(|action| actions.contains(&action));
         statements.iter().any(|statement| {

@@ -29,8 +29,7 @@ pub(crate) fn needed_by_agent(
     let query =
         ListQuery { type_name: "agent".to_owned(), projects, linked: None, limit: usize::MAX, offset: 0 };
     let refusal = |agent: &StoredObject, why: &str, advice: &str| {
-        let name =
-            agent.doc["properties"]["name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
+        let name = agent.doc["properties"]["name"].as_str().map_or_default(|name| format!(" ({name})"));
         let id = &object.id;
         let agent = &agent.id;
         let message =

@@ -75,7 +75,7 @@ const KINDS: &[Kind] = &[
 
 /// Checks all scorers. Messages name a scorer by its place.
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
-    let scorers = properties.member("scorers").map(Node::items).unwrap_or_default();
+    let scorers = properties.member("scorers").map_or_default(Node::items);
     let mut seen = BTreeSet::new();
     for (index, scorer) in scorers.into_iter().enumerate() {
         let at = Path::of(["scorers"]).index(index);

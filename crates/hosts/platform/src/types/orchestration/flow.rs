@@ -65,7 +65,7 @@ fn unreachable(graph: &Graph<'_>, before: &[bool], source: &str) -> Option<Strin
 fn reads<'a>(node: Node<'a>, at: &Path) -> Vec<(Path, &'a str)> {
     let found = |name: &'static str| {
         let path = at.key(name);
-        let variables = node.member(name).map(variables).unwrap_or_default();
+        let variables = node.member(name).map_or_default(variables);
         variables.into_iter().map(move |variable| (path.clone(), variable)).collect::<Vec<_>>()
     };
     READS.iter().copied().flat_map(found).collect()
@@ -78,7 +78,7 @@ fn written<'a>(graph: &Graph<'a>, state_schema: Option<Node<'a>>) -> Option<BTre
         if schema.is_expression() {
             return None;
         }
-        let declared = schema.member("properties").map(Node::members).unwrap_or_default();
+        let declared = schema.member("properties").map_or_default(Node::members);
         names.extend(declared.into_iter().map(|(name, _)| name));
     }
     for entry in &graph.nodes {

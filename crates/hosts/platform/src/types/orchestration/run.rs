@@ -38,7 +38,7 @@ static EXTRAS: [Extra; 15] = [
         name: "artifacts",
         kind: "object",
         nullable: true,
-        value: |system| system.get("state").map(|state| state["nodes"].clone()).unwrap_or_default(),
+        value: |system| system.get("state").map_or_default(|state| state["nodes"].clone()),
     },
     shown!("output", "object"),
     shown!("error", "object"),

@@ -231,7 +231,7 @@ pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) 
     let at = Path::of(["tool_context"]);
     let context = properties.member("tool_context");
     check_text_members(context, &at, findings);
-    for (name, _) in context.map(Node::members).unwrap_or_default() {
+    for (name, _) in context.map_or_default(Node::members) {
         if !is_header_name(name) {
             let message = format!("tool_context keys must be valid header names; invalid: '{name}'");
             let code = ErrorCode::InvalidToolContextKey;

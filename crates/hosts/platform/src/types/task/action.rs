@@ -6,7 +6,7 @@ use serde::Deserialize;
 use std::time::Duration;
 
 /// The longest pause between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30 * 24 * 3600);
+const LONGEST_PAUSE: Duration = Duration::from_hours(30 * 24);
 
 /// The work that entering a state starts, and where the task goes afterwards.
 #[derive(Deserialize)]

@@ -218,7 +218,7 @@ fn check_actions(properties: Node<'_>, is_callable: fn(&str) -> bool, findings: 
     if properties.member("type").and_then(Node::text) != Some("builtin") {
         return;
     }
-    let listed = properties.member("actions").map(Node::items).unwrap_or_default();
+    let listed = properties.member("actions").map_or_default(Node::items);
     let named = listed.into_iter().filter_map(Node::text);
     let unknown: Vec<&str> = named.filter(|name| !is_callable(name) && !is_absent_action(name)).collect();
     if !unknown.is_empty() {
@@ -232,7 +232,7 @@ fn check_context_keys(properties: Node<'_>, findings: &mut Findings) {
     let at = Path::of(["context_keys"]);
     let keys = properties.member("context_keys");
     check_texts(keys, &at, findings);
-    let named = keys.map(Node::items).unwrap_or_default().into_iter().filter_map(Node::text);
+    let named = keys.map_or_default(Node::items).into_iter().filter_map(Node::text);
     let bad: Vec<String> = named.filter(|key| !is_header_name(key)).map(|key| format!("'{key}'")).collect();
     if !bad.is_empty() {
         let message = format!("context_keys entries must be valid header names; invalid: {}", bad.join(", "));

@@ -71,7 +71,7 @@ fn check_steps(pipeline: Node<'_>, findings: &mut Findings) {
     if steps.is_some_and(Node::is_expression) {
         return;
     }
-    let steps = steps.map(Node::items).unwrap_or_default();
+    let steps = steps.map_or_default(Node::items);
     if steps.is_empty() {
         report("Pipeline `steps` must be a non-empty array.", findings);
         return;
@@ -93,7 +93,7 @@ fn check_steps(pipeline: Node<'_>, findings: &mut Findings) {
             report(format!("Duplicate pipeline step id '{id}'."), findings);
         }
         check_tool_of(step, id, findings);
-        for name in step.member("input").map(step_references).unwrap_or_default() {
+        for name in step.member("input").map_or_default(step_references) {
             if all_known && !earlier.contains(name) {
                 let message =
                     format!("Pipeline step '{id}' references step '{name}', which is not an earlier step.");
@@ -102,7 +102,7 @@ fn check_steps(pipeline: Node<'_>, findings: &mut Findings) {
         }
         earlier.insert(id);
     }
-    for name in pipeline.member("output").map(step_references).unwrap_or_default() {
+    for name in pipeline.member("output").map_or_default(step_references) {
         if all_known && !earlier.contains(name) {
             report(format!("Pipeline output references step '{name}', which does not exist."), findings);
         }
@@ -186,7 +186,7 @@ fn check_inline_tools(tool: Node<'_>, findings: &mut Findings) {
 /// Reports unknown members of a pipeline and of its steps.
 fn check_fields(pipeline: Node<'_>, at: &Path, findings: &mut Findings) {
     known(pipeline, &["steps", "output"], at, findings);
-    let steps = pipeline.member("steps").map(Node::items).unwrap_or_default();
+    let steps = pipeline.member("steps").map_or_default(Node::items);
     for (index, step) in steps.into_iter().enumerate().filter(|(_, step)| !step.is_expression()) {
         let at = at.key("steps").index(index);
         known(step, &["id", "tool_id", "tool", "action", "input"], &at, findings);
@@ -204,7 +204,7 @@ pub(crate) fn for_each_tool(tool: Node<'_>, visit: &mut impl FnMut(&Path, Node<'
     while let Some((path, tool)) = pending.pop() {
         visit(&path, tool);
         let steps = tool.member("pipeline").and_then(|pipeline| pipeline.member("steps"));
-        for (index, step) in steps.map(Node::items).unwrap_or_default().into_iter().enumerate() {
+        for (index, step) in steps.map_or_default(Node::items).into_iter().enumerate() {
             if let Some(inline) = step.member("tool") {
                 pending.push((path.key("pipeline").key("steps").index(index).key("tool"), inline));
             }
@@ -230,7 +230,7 @@ fn warn_of_unused_parameters(tool: Node<'_>, pipeline: Node<'_>, findings: &mut 
     if reads_all || holds_expression(pipeline) {
         return;
     }
-    for (name, _) in declared.map(Node::members).unwrap_or_default() {
+    for (name, _) in declared.map_or_default(Node::members) {
         let read = |used: &&str| {
             used.strip_prefix("input.").is_some_and(|rest| rest.split('.').next() == Some(name))
         };
@@ -245,7 +245,7 @@ fn warn_of_unused_parameters(tool: Node<'_>, pipeline: Node<'_>, findings: &mut 
 fn holds_expression(pipeline: Node<'_>) -> bool {
     let steps = pipeline.member("steps");
     let unknown = |node: Option<Node<'_>>| node.is_some_and(|node| any_expression(node));
-    let inputs = steps.map(Node::items).unwrap_or_default();
+    let inputs = steps.map_or_default(Node::items);
     steps.is_some_and(Node::is_expression)
         || inputs.into_iter().any(|step| step.is_expression() || unknown(step.member("input")))
         || unknown(pipeline.member("output"))

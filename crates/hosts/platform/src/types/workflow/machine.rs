@@ -22,7 +22,7 @@ impl<'a> Names<'a> {
     /// Reads the names of a list; `None` is a list that is not known.
     fn from_list(list: Option<Node<'a>>) -> Self {
         let mut names = Self { known: BTreeSet::new(), open: list.is_none_or(|list| !list.is_array()) };
-        for entry in list.map(Node::items).unwrap_or_default() {
+        for entry in list.map_or_default(Node::items) {
             match entry.member("name").and_then(Node::text) {
                 Some(name) => {
                     names.known.insert(name);
@@ -139,7 +139,7 @@ fn check_transition(
         let message = format!("Transition '{name}' must list at least one `from` state.");
         report(findings, ErrorCode::MissingProperty, at.key("from"), message);
     }
-    for (index, state) in from.map(Node::items).unwrap_or_default().into_iter().enumerate() {
+    for (index, state) in from.map_or_default(Node::items).into_iter().enumerate() {
         check_state_name(state, "from", name, &at.key("from").index(index), states, findings);
     }
     if let Some(to) = transition.member("to") {

@@ -140,7 +140,7 @@ fn check_routes(on_enter: Node<'_>, name: &str, at: &Path, transitions: &Names<'
         let message = format!("State '{name}' on_complete must be an array.");
         report(findings, ErrorCode::WrongType, at.key("on_complete"), message);
     }
-    for (index, route) in routes.map(Node::items).unwrap_or_default().into_iter().enumerate() {
+    for (index, route) in routes.map_or_default(Node::items).into_iter().enumerate() {
         let path = at.key("on_complete").index(index);
         if route.is_expression() {
             continue;

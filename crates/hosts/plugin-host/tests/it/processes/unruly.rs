@@ -123,7 +123,7 @@ impl Unruly {
     async fn obey(properties: &Json) {
         match properties["Do"].as_str().unwrap_or_default() {
             "crash" => {
-                let word = properties["Word"].as_str().map(|word| format!(", {word}")).unwrap_or_default();
+                let word = properties["Word"].as_str().map_or_default(|word| format!(", {word}"));
                 eprintln!("ERROR going down{word}");
                 let _ = std::io::stderr().flush();
                 std::process::abort();

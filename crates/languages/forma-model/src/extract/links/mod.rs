@@ -215,8 +215,7 @@ impl<'a> Linker<'a> {
     /// or the literal.
     fn scalar(&mut self, referrer: &Referrer<'_>, value: &Json, path: &Path) -> Observed {
         let text = value.as_str().unwrap_or_default();
-        let contained =
-            referrer.dependencies.map(|among| self.candidates.secrets_in(text, among)).unwrap_or_default();
+        let contained = referrer.dependencies.map_or_default(|among| self.candidates.secrets_in(text, among));
         let is_secret =
             !contained.is_empty() || referrer.secret_paths.iter().any(|secret| secret.contains(path));
         let place = ValueUse { user: referrer.position, among: referrer.dependencies, path };

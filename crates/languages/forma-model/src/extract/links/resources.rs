@@ -58,7 +58,7 @@ impl Imports {
     }
 
     fn key(resource: &FoundResource) -> [String; 3] {
-        let id = resource.native_id.as_ref().map(ToString::to_string).unwrap_or_default();
+        let id = resource.native_id.as_ref().map_or_default(ToString::to_string);
         [resource.target.to_string(), resource.type_name.to_string(), id]
     }
 }

@@ -66,7 +66,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &Mismatch
             type_name: resource.found.type_name.as_str().into(),
             stack: Arc::clone(&resource.stack),
             label: resource.label.as_str().into(),
-            references: class.map(|class| class.shape.references.clone()).unwrap_or_default(),
+            references: class.map_or_default(|class| class.shape.references.clone()),
         });
     }
     let mut writing =

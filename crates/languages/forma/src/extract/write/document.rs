@@ -151,7 +151,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
     let mut stacks: BTreeMap<_, _> = resources.iter().map(|resource| (&resource.stack, None)).collect();
     stacks.extend(request.stacks.iter().map(|stack| (&stack.label, Some(stack))));
     let stacks = stacks.into_iter().map(|(label, found)| Stack {
-        safeguards: found.map(|stack| stack.safeguards).unwrap_or_default(),
+        safeguards: found.map_or_default(|stack| stack.safeguards),
         outputs: found.iter().flat_map(|stack| stack.outputs.clone()).collect(),
         label: Arc::clone(label),
         alias: None,

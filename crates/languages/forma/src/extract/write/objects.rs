@@ -293,7 +293,7 @@ pub(super) fn key_of(member: &MemberShape, keys: Keys) -> String {
         Keys::Wire => member.key.clone(),
         Keys::Capitalized => {
             let mut letters = member.name.chars();
-            letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+            letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
         }
     }
 }

@@ -492,5 +492,5 @@ pub(super) fn whole(float: f64) -> Option<i64> {
 /// Converts the first letter of a key to lower case.
 pub(super) fn decapitalized(key: &str) -> String {
     let mut letters = key.chars();
-    letters.next().map(|first| first.to_lowercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_lowercase().chain(letters).collect())
 }

@@ -66,7 +66,7 @@ pub(super) fn mismatch(error: &DetailedError, wanted: &str, given: &str) -> Opti
         return Some("a key of this mapping has the wrong type".to_owned());
     }
     let classes: Vec<&str> = alternatives(wanted).into_iter().map(simple_name).collect();
-    let code = value_place(error).map(code_at).unwrap_or_default();
+    let code = value_place(error).map_or_default(code_at);
     let takes = |class: &str| classes.contains(&class);
     let is_element = value_place(error).is_some_and(|place| {
         let before = split_line(place).0.trim_end();

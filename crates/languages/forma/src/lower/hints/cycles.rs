@@ -241,7 +241,7 @@ impl Walk<'_, '_, '_> {
                 "give it another value\nan inherited one needs `super.`, `outer.` or `module.` before `{name}`"
             ),
         };
-        let through = through.map(|other| format!(", through `{other}`")).unwrap_or_default();
+        let through = through.map_or_default(|other| format!(", through `{other}`"));
         (format!("`{shown}` refers to itself here{through}"), hint)
     }
 

@@ -198,7 +198,7 @@ impl Walk<'_, '_, '_> {
     fn unknown_of_resource(&mut self, error: &DetailedError, name: &str, resource: Handle) -> DetailedError {
         let settable = self.settable(resource);
         let reference = self.session.probe_property(resource, "res").ok();
-        let offered = reference.map(|handle| self.referable(handle)).unwrap_or_default();
+        let offered = reference.map_or_default(|handle| self.referable(handle));
         let meant = reference.and_then(|handle| self.meant_reference(name, handle, &offered));
         let declared = Suggest::default().nearest(name, settable.iter().map(|other| &**other).chain(["res"]));
         let hint = match (meant, declared) {
@@ -290,7 +290,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn referable(&mut self, reference: Handle) -> Vec<Arc<str>> {
         let Ok(class) = self.session.class(reference) else { return Vec::new() };
         let base = self.session.class_named("formae#Resolvable");
-        let inherited = base.map(|base| self.session.property_names(base)).unwrap_or_default();
+        let inherited = base.map_or_default(|base| self.session.property_names(base));
         let mut names = self.session.property_names(class);
         if matches!(self.classes.role(self.session, class), Some(ClassRole::Embedded)) {
             names.clear();
@@ -305,7 +305,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn settable(&mut self, resource: Handle) -> Vec<Arc<str>> {
         let Ok(View::Object(object)) = self.session.view(resource) else { return Vec::new() };
         let base = self.session.class_named("formae#Resource");
-        let inherited = base.map(|base| self.session.property_names(base)).unwrap_or_default();
+        let inherited = base.map_or_default(|base| self.session.property_names(base));
         let names = object.members.into_iter().filter_map(|member| match member.key {
             Key::Property(name) if &*name != "managed" => Some(name),
             _ => None,

@@ -118,7 +118,7 @@ impl Maker {
         for Field { name, key, takes, is_optional, default } in &fields {
             let takes = takes.text();
             let optional = if *is_optional { "?" } else { "" };
-            let default = default.as_ref().map(|value| format!(" = {value}")).unwrap_or_default();
+            let default = default.as_ref().map_or_default(|value| format!(" = {value}"));
             _ = writeln!(text, "  @formae.FieldHint {{ outputField = \"{key}\" }}");
             _ = writeln!(text, "  `{name}`: {takes}{optional}{default}");
         }

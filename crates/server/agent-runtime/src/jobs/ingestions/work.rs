@@ -16,7 +16,7 @@ use std::time::Duration;
 /// An attempt fails after this many starts, because the file itself may be crashing the processes.
 const MOST_STARTS: u32 = 3;
 /// How long a converter has to call back.
-const CALLBACK_TIME: Duration = Duration::from_secs(30 * 60);
+const CALLBACK_TIME: Duration = Duration::from_mins(30);
 
 /// A document's system part.
 #[derive(Deserialize)]

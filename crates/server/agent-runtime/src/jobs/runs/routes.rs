@@ -21,7 +21,7 @@ use std::time::Duration;
 const ANSWER: &str = "orchestrations:SubmitHumanInput";
 const RESUME: &str = "orchestrations:ResumeRun";
 /// A request stops waiting for a run that sleeps for longer.
-const PATIENCE: Duration = Duration::from_secs(5 * 60);
+const PATIENCE: Duration = Duration::from_mins(5);
 /// How long a decision on an approval waits for its run.
 const AFTER_DECISION: Duration = Duration::from_secs(10);
 

@@ -34,7 +34,7 @@ fn base(app: &App) -> String {
 
 /// Redirects `/ui` to `/ui/`, and keeps the query.
 async fn redirect(State(app): State<App>, uri: Uri) -> Redirect {
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     Redirect::to(&format!("{}{query}", base(&app)))
 }
 

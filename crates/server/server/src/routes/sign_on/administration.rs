@@ -194,7 +194,7 @@ fn provider(Provider { id, doc, created_at, updated_at, .. }: Provider) -> wire:
         client_id: client.as_ref().map(|client| client.client_id.clone()),
         has_client_secret: client.as_ref().is_some_and(|client| client.client_secret.is_some()),
         groups_claim: client.as_ref().map(|client| client.groups_claim.clone()),
-        scopes: client.map(|client| client.scopes).unwrap_or_default(),
+        scopes: client.map_or_default(|client| client.scopes),
         id_claim,
         created_at: created_at.into(),
         updated_at: updated_at.into(),

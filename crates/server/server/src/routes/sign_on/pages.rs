@@ -36,7 +36,7 @@ impl Pages<'_> {
 
     /// The page that lists the identity providers.
     pub(super) fn choose(self, providers: &[String], return_to: Option<&str>) -> Response {
-        let back = return_to.map(|path| format!("&return_to={}", Client::segment(path))).unwrap_or_default();
+        let back = return_to.map_or_default(|path| format!("&return_to={}", Client::segment(path)));
         let link = |name: &String| {
             let address = self.address(&format!("{START}?provider={}{back}", Client::segment(name)));
             format!("<li><a href=\"{address}\">{}</a></li>", Text(name))

@@ -280,8 +280,7 @@ async fn a_template_comes_back_with_every_key_as_it_was_written() {
         assert_eq!(
             shown["outputs"]
                 .as_object()
-                .map(|outputs| outputs.keys().cloned().collect::<Vec<_>>())
-                .unwrap_or_default()
+                .map_or_default(|outputs| outputs.keys().cloned().collect::<Vec<_>>())
                 .len(),
             2
         );

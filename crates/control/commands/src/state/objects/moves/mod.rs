@@ -327,7 +327,7 @@ impl ObjectMove<'_> {
     async fn add_rename(&self, to: &ObjectAddress, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let (stack, row) = self.source;
         self.check_named_target(row)?;
-        let from = self.address.as_ref().map(ToString::to_string).unwrap_or_default();
+        let from = self.address.as_ref().map_or_default(ToString::to_string);
         let answer = self.edit_source(&Edit::Rename { from, to: to.to_string() }).await?;
         let outcome = Some(edited_group(self.object, &answer, Some(&self.object.echo))?);
         let cause =

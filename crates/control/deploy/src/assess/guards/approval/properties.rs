@@ -63,7 +63,7 @@ impl Properties {
         if changes.is_unplanned {
             return Self(UNKNOWN.into());
         }
-        let before = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
+        let before = step.before.as_ref().map_or_default(Stored::comparable);
         let mut objects = Map::new();
         if matches!(step.action, Action::Adopt { .. }) {
             objects = before[RESOURCES].as_object().cloned().unwrap_or_default();
@@ -72,7 +72,7 @@ impl Properties {
             let mut attributes =
                 object.existing.map_or_else(|| before[RESOURCES][object.address].clone(), marked);
             for change in &object.attributes {
-                set(&mut attributes, change.path, change.after.map(marked).unwrap_or_default());
+                set(&mut attributes, change.path, change.after.map_or_default(marked));
             }
             objects.insert(object.address.to_owned(), attributes);
         }
@@ -123,7 +123,7 @@ fn set(whole: &mut Json, path: &[Segment], value: Json) {
             set(&mut whole[&**key], rest, value);
         }
         [Segment::Index(index), rest @ ..] => {
-            let mut items = whole.as_array_mut().map(std::mem::take).unwrap_or_default();
+            let mut items = whole.as_array_mut().map_or_default(std::mem::take);
             items.resize(items.len().max(index + 1), Json::Null);
             set(&mut items[*index], rest, value);
             *whole = Json::Array(items);

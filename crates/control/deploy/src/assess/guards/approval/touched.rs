@@ -94,7 +94,7 @@ impl TouchedObjects {
             }
             // A move also touches the place that its row leaves.
             let row = step.row.existing().and_then(|id| rows.get(id));
-            let mut ids = row.map(|row| touched.add_row(locator, row, false)).unwrap_or_default();
+            let mut ids = row.map_or_default(|row| touched.add_row(locator, row, false));
             match &step.action {
                 Action::Delete { .. } | Action::Cleanup { .. } | Action::Forget if !ids.is_empty() => {
                     continue;

@@ -81,7 +81,7 @@ fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
     let mut seen = BTreeSet::new();
     let mut open = vec![later];
     while let Some(step) = open.pop() {
-        let mut waits = plan.order.as_ref().map(|order| order.awaited_by(step.id)).unwrap_or_default();
+        let mut waits = plan.order.as_ref().map_or_default(|order| order.awaited_by(step.id));
         waits.extend(&step.after_steps);
         if waits.contains(&earlier.id) || step.stack == earlier.stack && step.wave > earlier.wave {
             return true;
@@ -99,10 +99,10 @@ impl Loss<'_> {
         let step = deletion.step;
         let outer = &deletion.step.label;
         let label = contained_object.label;
-        let id = contained_object.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
+        let id = contained_object.native_id.map_or_default(|id| format!(" `{id}`"));
         let stack =
             if *contained_object.stack == step.stack { None } else { stacks.get(contained_object.stack) };
-        let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
+        let stack = stack.map_or_default(|name| format!(" of the stack `{name}`"));
         let inner = format!("`{label}` ({}{id}){stack}", contained_object.type_name);
         if same_scope != Sameness::Same {
             let message = format!(

@@ -167,7 +167,7 @@ pub(super) fn created<'a>(plan: &Plan, step: &'a Step) -> Option<(Owner<'a>, Res
 /// The attributes of each object that a step creates in a group, by address.
 fn created_in_group(step: &Step, changes: &GroupChanges<'_>) -> Json {
     let before = match step.action {
-        Action::Update => step.before.as_ref().map(Stored::comparable).unwrap_or_default(),
+        Action::Update => step.before.as_ref().map_or_default(Stored::comparable),
         _ => Json::Null,
     };
     let mut objects: BTreeMap<&str, Map<String, Json>> = BTreeMap::new();

@@ -51,7 +51,7 @@ impl Execution<'_> {
         let problem = match (goes_on, facts.status) {
             (_, Status::Succeeded) => return Ok(outcome_of_children(facts.refusal, facts.output)),
             (_, Status::Failed) => {
-                format!("failed: {}", facts.error.map(|failure| failure.message).unwrap_or_default())
+                format!("failed: {}", facts.error.map_or_default(|failure| failure.message))
             }
             (_, Status::Cancelled) => "is cancelled".to_owned(),
             (Some(time), _) => return Ok(NodeOutcome::Sleep(time)),
