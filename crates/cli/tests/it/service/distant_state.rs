@@ -34,8 +34,11 @@ fn a_command_on_a_hundred_files_makes_few_round_trips() {
     home.write("main.pkl", FORMA.replace("ROOT", &root.path().to_string_lossy()));
     home.run(&["init"]).ok();
     home.set("FORMWORK_DATABASE_URL", postgres.url("postgres"));
-    // This creates the tables.
-    home.run(&["plan"]).ok();
+    // The same names at another target, as in a second environment. A destroy compares each of them.
+    let other = tempfile::tempdir().expect("a directory");
+    let namesakes = FORMA.replace("many", "other").replace("\"here", "\"there");
+    home.write("other.pkl", namesakes.replace("ROOT", &other.path().to_string_lossy()));
+    home.run(&["apply", "--yes", "other.pkl"]).ok();
     for (line, most, files) in [
         ("apply --yes", 140, 100),
         ("plan", 35, 100),

@@ -12,6 +12,7 @@ use formwork_core_model::{
 use formwork_plugin::{EXISTED, Scope};
 use formwork_rules::{is_place_key, without_id_suffix};
 use formwork_store_core::StoreError;
+use futures_util::future::try_join;
 use std::collections::BTreeMap;
 
 /// An object that is created or deleted, which is compared with one of the same name.
@@ -52,8 +53,8 @@ impl OwnerSearch {
         if !is_foreign && *name == other.object.target.name && (is_one_stack || name.as_str().is_empty()) {
             return Ok(Comparison::new(true, Evidence::Settings));
         }
-        let first = self.target_of(own, &self.plan.project).await?;
-        let second = self.target_of(other, project).await?;
+        let (first, second) =
+            try_join(self.target_of(own, &self.plan.project), self.target_of(other, project)).await?;
         let Some((first, second)) = first.zip(second) else {
             return Ok(Comparison::unknown(Evidence::Guess));
         };
@@ -259,12 +260,14 @@ impl OwnerSearch {
         let reader = self.observer.store.reader();
         let key = (stack.clone(), name.clone());
         let mut known = self.targets.lock().await;
-        if let Some(id) = known.rows.get(&key) {
-            return reader.row(id).await;
+        if let Some(id) = known.rows.get(&key).cloned() {
+            // Otherwise each of many searches would wait for the round trips of all others.
+            drop(known);
+            return reader.row(&id).await;
         }
-        let mut rows = reader.rows(stack).await?;
-        rows.extend(reader.rows(&target_stack(project)).await?);
-        let row = target_row(rows.iter().filter(|row| row.current.is_some()), stack, name).cloned();
+        let (own, shared) = try_join(reader.rows(stack), reader.rows(&target_stack(project))).await?;
+        let row =
+            target_row(own.iter().chain(&shared).filter(|row| row.current.is_some()), stack, name).cloned();
         known.rows.extend(row.iter().map(|row| (key.clone(), row.id.clone())));
         Ok(row)
     }
