@@ -7,7 +7,7 @@ use formwork_secret::{Secret, random_bytes};
 use futures_util::future::BoxFuture;
 use std::net::{IpAddr, SocketAddr};
 use tokio::task::JoinHandle;
-use tokio_postgres::config::SslMode as Negotiate;
+use tokio_postgres::config::{SslMode as Negotiate, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config};
 
@@ -178,13 +178,16 @@ pub(crate) async fn addresses(server: &Server) -> Result<Vec<IpAddr>, Cause> {
 /// Logs in, and runs a first query.
 async fn open_session(config: &Config, tls: Tls) -> Result<Connected, Cause> {
     let (client, mut connection) = config.connect(tls).await.map_err(Cause::Driver)?;
-    // The connection gets its task only afterwards, so that a time-out here closes the socket.
-    tokio::select! {
-        biased;
-        answer = client.batch_execute("SELECT 1") => answer.map_err(Cause::Driver)?,
-        ended = &mut connection => {
-            let closed = |()| Cause::Io(std::io::ErrorKind::ConnectionAborted.into());
-            return Err(ended.map_or_else(Cause::Driver, closed));
+    // Otherwise the driver has run one, to ask whether the server accepts writes.
+    if config.get_target_session_attrs() == TargetSessionAttrs::Any {
+        // The connection gets its task only afterwards, so that a time-out here closes the socket.
+        tokio::select! {
+            biased;
+            answer = client.batch_execute("SELECT 1") => answer.map_err(Cause::Driver)?,
+            ended = &mut connection => {
+                let closed = |()| Cause::Io(std::io::ErrorKind::ConnectionAborted.into());
+                return Err(ended.map_or_else(Cause::Driver, closed));
+            }
         }
     }
     // Whoever uses the client learns of a failure of the connection.

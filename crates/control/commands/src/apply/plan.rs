@@ -8,6 +8,7 @@ use crate::formae::Formae;
 use crate::planning::lookups::PlannedOutputs;
 use crate::planning::notes;
 use crate::records::effects::sign_policies;
+use crate::records::stacks::{stack_labels, stacks_labelled};
 use crate::records::upstream;
 use crate::start::PlannedForma;
 use formwork_access::authorise::{self, AccessRequest};
@@ -20,7 +21,7 @@ use formwork_deploy::shared::request::Intent;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::loaded;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join3};
 
 impl Formae {
     /// The access request for applying formae in a project, regardless of the stack.
@@ -89,7 +90,12 @@ impl Formae {
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         loaded::afresh(async move {
-            check_project_exists(&self.services, project).await?;
+            // Later stages need the targets and the records, which can share this round trip.
+            let labels = stack_labels(&request.forma);
+            let records = stacks_labelled(&self.services, project, &labels);
+            join3(check_project_exists(&self.services, project), self.services.targets(project), records)
+                .await
+                .0?;
             let applies = ApplyPlanner::new(self);
             let (mut prepared, mut checks) = applies.prepare_with_rotations(caller, project, request).await?;
             prepared.declared_stacks = upstream::declared_stacks(&request.forma, &prepared.plan);

@@ -27,7 +27,7 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_store_core::{Reader, Store};
-use futures_util::future::{BoxFuture, try_join};
+use futures_util::future::{BoxFuture, join, try_join};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,8 +128,8 @@ impl Operations {
         Ok(matches!(status, Some(RestoreStatus::Pending | RestoreStatus::Running)))
     }
 
-    /// An operation's record, and its events after a cursor. The record is read first, so if it is final, no further
-    /// event will be stored.
+    /// An operation's record, and its events after a cursor. If the record is final, and they are fewer than `limit`, they
+    /// are the last.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
@@ -141,8 +141,14 @@ impl Operations {
         limit: usize,
     ) -> BoxFuture<'a, Result<(OperationRecord, Vec<Event>), ControlError>> {
         Box::pin(async move {
-            let record = self.record(principal, id).await?;
-            let mut events = self.services.reader.events(id, after, limit).await?;
+            let reader = &self.services.reader;
+            let (record, events) = join(self.record(principal, id), reader.events(id, after, limit)).await;
+            let (record, mut events) = (record?, events?);
+            // The events may have been read before the operation ended.
+            if record.status.is_final() && events.len() < limit {
+                let last = events.last().map_or(after, |event| event.sequence);
+                events.extend(reader.events(id, last, limit - events.len()).await?);
+            }
             run_logs::withhold(principal, &record, &mut events);
             if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
                 redact_failures(&self.services, &mut [record.clone()], &mut events).await?;

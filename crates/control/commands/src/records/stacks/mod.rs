@@ -43,7 +43,7 @@ use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, STACK_LABEL_KEY, STACK_TYPE,
     StackFacet, StoreError, StoredObject, StoredRecord, TargetUse, UniqueKey, UnreadableRecord, UseFilter,
 };
-use futures_util::future::join;
+use futures_util::future::{join, try_join_all};
 use guests::GuestVersion;
 use secret_outputs::sealed_outputs;
 use serde::{Deserialize, Serialize};
@@ -428,11 +428,7 @@ pub(crate) async fn stacks_labelled(
     project: &ProjectId,
     labels: &BTreeSet<String>,
 ) -> Result<Vec<NamedStack>, ControlError> {
-    let mut known = Vec::new();
-    for label in labels {
-        known.push(known_stack(services, project, label).await?);
-    }
-    Ok(known)
+    try_join_all(labels.iter().map(|label| known_stack(services, project, label))).await
 }
 
 /// The writes that update stack records to match a forma. `shared` holds the named policies.

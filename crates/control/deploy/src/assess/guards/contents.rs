@@ -26,6 +26,7 @@ use formwork_core_model::{
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
 use formwork_store_core::UseFilter;
+use futures_util::future::{TryFutureExt as _, try_join3};
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -155,10 +156,12 @@ impl Assessor {
             let location = deletion.location(project);
             sites.insert(self.target_key(location.stack, location.target), location);
         }
-        scopes.use_all_records(project).await?;
+        let formations = self.services.conventions.formation_names(&**reader, project);
+        let used = reader.used_targets().err_into();
+        let ((), formations, used) = try_join3(scopes.use_all_records(project), formations, used).await?;
         let shared = target_stack(project);
         let mut near = Vec::new();
-        for target in reader.used_targets().await? {
+        for target in used {
             let location = Location { project, stack: &shared, target: &target };
             let mut is_apart = true;
             for site in sites.values() {
@@ -172,7 +175,6 @@ impl Assessor {
         let mut uses = reader.target_uses(project, UseFilter::Targets(near)).await?;
         uses.retain(|used| self.services.conventions.shares_targets(&used.stack));
         // A formation has targets of its own, which only its rows show.
-        let formations = self.services.conventions.formation_names(&*self.services.reader, project).await?;
         uses.extend(reader.target_uses(project, UseFilter::Stacks(formations.into_keys().collect())).await?);
         let plugins: BTreeSet<_> =
             deletions.iter().map(|deletion| self.plugin_key(&deletion.object.type_name)).collect();
