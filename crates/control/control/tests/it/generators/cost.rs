@@ -62,3 +62,13 @@ async fn a_plan_with_twenty_due_rotations_reads_each_object_once() {
     assert!(values().iter().zip(&earlier).all(|(now, earlier)| now != earlier));
     assert_eq!(value(&world, "far"), value(&world, "user0"));
 }
+
+/// A write would wait for the lock of the database.
+#[tokio::test(start_paused = true)]
+async fn a_plan_that_deletes_a_generator_only_reads() {
+    let (world, store) = world_with_store().await;
+    world.apply(with_generators(1, 2)).await.unwrap();
+    let before = store.writes();
+    world.control.formae.plan(&world.admin, &world.request(with_generators(1, 1))).await.unwrap();
+    assert_eq!(store.writes(), before);
+}

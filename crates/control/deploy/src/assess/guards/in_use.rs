@@ -8,6 +8,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::request::Intent;
 use formwork_core_model::{Action, Condition, DeletionPolicy, ErrorCode, NativeId, RowId, RowRef, Step};
+use formwork_platform::Platform;
 use formwork_services::error::ControlError;
 use formwork_store_core::KeptByHistory;
 use serde_json::json;
@@ -71,7 +72,7 @@ impl<'p> PlatformChanges<'p> {
         let plan = context.plan;
         let rows = &context.prepared.rows;
         let mut touched = Self::default();
-        let of_platform = |step: &&Step| !context.assessor.services.catalog.is_outside(&step.type_name);
+        let of_platform = |step: &&Step| Platform::srn_type(&step.type_name).is_some();
         if !plan.steps.iter().filter(|step| is_delete(step)).any(|step| of_platform(&step)) {
             return touched;
         }

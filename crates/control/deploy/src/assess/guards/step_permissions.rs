@@ -289,7 +289,7 @@ impl<'a> PermissionCheck<'a> {
         }
         let deleted: Vec<_> = steps
             .iter()
-            .filter(|step| verb(step) == Some(Verb::Delete))
+            .filter(|step| verb(step) == Some(Verb::Delete) && Platform::srn_type(&step.type_name).is_some())
             .filter_map(|step| {
                 let id = self.native_id(step)?;
                 Some((step, (step.type_name.clone(), id.clone())))
