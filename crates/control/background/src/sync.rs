@@ -28,7 +28,7 @@ use formwork_services::services::Services;
 use formwork_services::services::tally::DriftChecks;
 use formwork_store_core::{ObservationWrite, Store};
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, try_join_all};
 use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -453,8 +453,13 @@ impl Syncer {
             .conceal_synced(sync.caller, sync.project, rows, &mut observed, &mut found)
             .await?;
         let is_held = self.services.reader.lease(&stack.id).await?.is_some();
+        // Formwork's own changes are not drift.
+        let are_busy = rows.iter().map(async |row| {
+            Ok::<_, ControlError>(is_held || found.contains_key(&row.id) && self.was_changed(row).await?)
+        });
+        let are_busy = try_join_all(are_busy).await?;
         let mut writes = Vec::new();
-        for row in rows {
+        for (row, is_busy) in rows.iter().zip(are_busy) {
             let Some(seen) = observed.remove(&row.id) else { continue };
             let drift = found.remove(&row.id);
             if let Some(DriftFound::Unreadable(message)) = drift.as_ref().map(|drift| &drift.found) {
@@ -463,8 +468,7 @@ impl Syncer {
                 report.unseen(group.place(), 1, message);
                 continue;
             }
-            // Formwork's own changes are not drift.
-            if is_held || (drift.is_some() && self.was_changed(row).await?) {
+            if is_busy {
                 report.skip_busy(stack, 1);
                 continue;
             }

@@ -19,9 +19,12 @@ use formwork_deploy::shared::secrets::later_secrets::redact_failures;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::{COMMANDS, Query, Searchable, truth};
-use futures_util::future::{BoxFuture, join};
+use futures_util::future::{BoxFuture, join, try_join_all};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+
+/// How many commands of a list share their round trips. Each may load its plan and its events.
+const VIEWED_AT_ONCE: usize = 16;
 
 /// Selects the commands to list.
 #[derive(Clone, Debug, Default)]
@@ -204,13 +207,15 @@ impl Operations {
             let more = found.len() > limit;
             found.truncate(limit);
             redact_failures(&self.services, &mut found, &mut []).await?;
-            let mut commands = Vec::with_capacity(found.len());
             let ids: Vec<OperationId> = found.iter().map(|record| record.id.clone()).collect();
             let first_events = self.services.reader.first_events(&ids).await?;
-            for record in found {
-                let first = first_events.get(&record.id);
-                let view = self.view(principal, record, first, Extent::Summary(stack)).await?;
-                commands.push(CommandView { updates: None, ..view });
+            let mut commands = Vec::with_capacity(found.len());
+            for batch in found.chunks(VIEWED_AT_ONCE) {
+                let views = batch.iter().map(|record| {
+                    self.view(principal, record.clone(), first_events.get(&record.id), Extent::Summary(stack))
+                });
+                let views = try_join_all(views).await?;
+                commands.extend(views.into_iter().map(|view| CommandView { updates: None, ..view }));
             }
             Ok(CommandList { commands, more })
         })
