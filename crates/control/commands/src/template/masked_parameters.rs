@@ -1,7 +1,7 @@
 //! Keeps the mask that `resolved_parameters` shows from taking the place of a secret, when a client sends it back.
 
 use crate::records::formations::notes::NO_ECHO;
-use formwork_core_model::{Catalog, Diagnostic, ErrorCode, Expr, Path};
+use formwork_core_model::{Catalog, Diagnostic, ErrorCode, Expr, Json, Path};
 use formwork_formation::{Supplied, Template};
 use formwork_secret::for_each_text;
 use formwork_services::error::ControlError;
@@ -46,12 +46,25 @@ fn is_used_in_secret(template: &Template, catalog: &dyn Catalog, name: &str) -> 
     let mut is_used = false;
     for (label, type_name) in template.resources() {
         let Some(rules) = catalog.get(type_name) else { continue };
-        let properties = &template.raw()["resources"][label.as_str()]["properties"];
+        let properties = &with_placeholders(&template.raw()["resources"][label.as_str()]["properties"]);
         let mut paths = formwork_planner::secret_paths(&*rules, &Path::root(), properties);
         paths.extend(rules.sensitive(&Expr::Plain(properties.clone())));
         for value in paths.iter().filter_map(|path| path.get(properties)) {
-            for_each_text(value, &mut |text| is_used |= text == name || text.contains(&placeholder));
+            for_each_text(value, &mut |text| is_used |= text.contains(&placeholder));
         }
     }
     is_used
+}
+
+/// A value with a string such as `${Name}` for each `param` and `sub`, since a type finds its credentials among strings.
+fn with_placeholders(value: &Json) -> Json {
+    match value {
+        Json::Array(items) => items.iter().map(with_placeholders).collect(),
+        Json::Object(members) => match (members.len(), &value["param"], &value["sub"]) {
+            (1, Json::String(name), _) => format!("${{{name}}}").into(),
+            (1, _, Json::String(text)) => text.as_str().into(),
+            _ => members.iter().map(|(key, member)| (key.clone(), with_placeholders(member))).collect(),
+        },
+        scalar => scalar.clone(),
+    }
 }

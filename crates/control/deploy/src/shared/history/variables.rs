@@ -6,11 +6,11 @@
 use formwork_core_model::{
     Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, ResourceDesired, Secret, as_text, mask,
 };
-use formwork_secret::repeats_variable;
+use formwork_secret::{confidential_parts, repeats_variable};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-/// The length from which a part of a marked secret, such as a webhook's URL, is taken for its token, and not for a
+/// The length from which any part of a marked secret, such as a webhook's URL, is taken for its token, and not for a
 /// name.
 const SHORTEST_CREDENTIAL: usize = 20;
 /// The most bytes of a variable's JSON that are kept.
@@ -106,7 +106,12 @@ impl Literals {
             }
             found.get()
         };
-        let is_credential = text.len() >= SHORTEST_CREDENTIAL && count(&self.marked) > 0;
+        let is_credential_in = |secret: &str| {
+            secret == text
+                || confidential_parts(secret).contains(&text)
+                || text.len() >= SHORTEST_CREDENTIAL && secret.contains(text)
+        };
+        let is_credential = self.marked.iter().any(|secret| any_scalar(secret, &is_credential_in));
         let in_secrets = count(&self.secret);
         !text.is_empty() && (in_secrets > 0 || is_credential) && in_secrets >= count(&self.all)
     }

@@ -364,6 +364,25 @@ async fn the_mask_of_any_other_secret_parameter_is_refused() {
 }
 
 #[tokio::test]
+async fn a_short_parameter_that_only_a_credential_uses_is_masked_and_its_mask_is_refused() {
+    for header in [json!({ "param": "Key" }), json!({ "sub": "Bearer ${Key}" })] {
+        let world = World::new().await;
+        let execute = json!({ "url": "https://shop.example", "headers": { "Authorization": header } });
+        let template = json!({
+            "parameters": { "Key": { "type": "string" }, "Name": { "type": "string" } },
+            "resources": { "It": { "type": "tool", "properties": { "name": { "param": "Name" }, "execute": execute } } },
+        });
+        let body = json!({ "name": "s", "template": template, "parameters": { "Key": "sk-4f9a1c", "Name": "orders" } });
+        let made = world.post("/formations", body).await;
+        let shown = &made.body["resolved_parameters"];
+        assert_eq!(*shown, json!({ "Key": "***", "Name": "orders" }), "{}", made.text);
+        let path = format!("/formations/{}", made.id());
+        let sent = world.send("PUT", &path, Some(&json!({ "parameters": shown }))).await;
+        assert!(sent.text.contains("Parameter 'Key' is `***`, the mask"), "{}", sent.text);
+    }
+}
+
+#[tokio::test]
 async fn three_stars_are_a_value_of_a_public_parameter() {
     let world = World::new().await;
     let parameters = json!({ "Key": "sk-the-real-one", "Name": "***" });
