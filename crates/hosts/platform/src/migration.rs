@@ -16,7 +16,7 @@ use formwork_store_core::{ObjectChange, StoredObject, encode_over};
 use serde_json::{Map, json};
 
 /// The types whose objects may need it.
-pub const TYPES: [&str; 10] = [
+pub const TYPES: [&str; 12] = [
     "agent",
     "agent_version",
     "ai_provider",
@@ -27,6 +27,8 @@ pub const TYPES: [&str; 10] = [
     "approval",
     "generation",
     "orchestration_run",
+    "session",
+    "message",
 ];
 
 /// The events that release 0.1.0 accepted in a webhook and did not send.

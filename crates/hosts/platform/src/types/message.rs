@@ -129,6 +129,11 @@ impl PlatformType for Message {
         session::check_tool_context(properties, findings);
     }
 
+    /// The credentials in the tool context.
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
+        session::context_credentials(properties)
+    }
+
     /// Makes the idempotency key, if there is one, unique in the session.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         idempotency(properties).into_iter().collect()

@@ -71,6 +71,30 @@ async fn the_id_of_a_session_goes_to_every_tool() {
 }
 
 #[tokio::test]
+async fn a_stored_context_hides_its_credentials_and_a_tool_still_gets_them() {
+    let world = World::new().await;
+    let orders = taking(&world, "orders", "user_token").await;
+    let agent = world.agent(json!({ "tool_bindings": bound(&[&orders]) })).await;
+    let context = json!({ "user_token": "canary-4711", "locale": "de" });
+    let shown = json!({ "user_token": { "no_echo": true }, "locale": "de" });
+
+    let id = world.create("/sessions", json!({ "agent_id": agent, "tool_context": context })).await;
+    let session = format!("/sessions/{id}");
+    assert_eq!(world.get(&session).await["tool_context"], shown);
+    let message = json!({ "message": "Hi", "tool_context": context });
+    assert_eq!(world.post(&format!("{session}/messages"), message).await.ok()["tool_context"], shown);
+    world.provider.script([Reply::call("orders", json!({}))]);
+    world.post(&format!("{session}/generate?wait=true"), json!({})).await.ok();
+    assert_eq!(world.provider.requests_to("/orders")[0].header("authorization"), "Bearer canary-4711");
+
+    let nodes = json!([{ "id": "ask", "type": "tool", "tool_id": orders }]);
+    let flow = world.create("/orchestrations", json!({ "name": "flow", "nodes": nodes, "edges": [] })).await;
+    let run = json!({ "orchestration_id": flow, "tool_context": context, "wait": true });
+    assert_eq!(world.post("/orchestration-runs", run).await.ok()["tool_context"], shown);
+    assert_eq!(world.provider.requests_to("/orders")[1].header("authorization"), "Bearer canary-4711");
+}
+
+#[tokio::test]
 async fn a_builtin_tool_passes_a_credential_on_to_the_agent_that_it_calls() {
     let world = World::new().await;
     let orders = taking(&world, "orders", "shop_token").await;

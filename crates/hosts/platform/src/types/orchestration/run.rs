@@ -7,8 +7,10 @@ use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteConte
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::marks::UNFINISHED_RUN;
+use crate::node::Node;
 use crate::route::{RestAction, RestRoute};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
+use crate::types::session::context_credentials;
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -101,6 +103,11 @@ impl PlatformType for OrchestrationRun {
     /// Access policies address a run by the resource name (SRN) of its orchestration.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("orchestration_id")
+    }
+
+    /// The credentials in the tool context.
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
+        context_credentials(properties)
     }
 
     /// The API error code for an id that does not exist.

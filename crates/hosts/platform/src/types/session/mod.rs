@@ -14,6 +14,7 @@ use crate::rewrite::rewrite;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::tags;
 use crate::view::iso;
+use formwork_core_model::setting_names::has_credential_word;
 use formwork_core_model::{
     ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp,
 };
@@ -174,6 +175,11 @@ impl PlatformType for Session {
         check_tool_context(properties, findings);
     }
 
+    /// The credentials in the tool context.
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
+        context_credentials(properties)
+    }
+
     /// These cannot be secret: the checks for an open session read them without decrypting.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"]
@@ -241,6 +247,16 @@ pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) 
             findings.warning(ErrorCode::InvalidValue, at.key(name), message);
         }
     }
+}
+
+/// The paths of the values in a `tool_context` whose keys are named like credentials.
+pub(super) fn context_credentials(properties: Node<'_>) -> Vec<Path> {
+    let members = properties.member("tool_context").map_or_default(Node::members).into_iter();
+    // A value that is only a reference or a parameter is secret if its source is.
+    members
+        .filter(|(name, value)| has_credential_word(name) && (!value.is_expression() || value.is_formula()))
+        .map(|(name, _)| Path::of(["tool_context", name]))
+        .collect()
 }
 
 /// Clears `generating_at` of the session that waits for this generation, which has ended or paused.

@@ -187,7 +187,8 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     // The run has no stored starter, so this caller becomes it, and must be allowed to start runs.
     if run.system_part::<RunFacts>()?.caller.is_none() {
         runtime.authorise(&caller, START, &run).await?;
-        caller.add_tool_context(&run.properties::<RunProperties>()?.tool_context)?;
+        let asked: RunProperties = run.parse(runtime.open(&run)?.expose())?;
+        caller.add_tool_context(&asked.tool_context)?;
         adoption = Some(StartedBy::new(&runtime, &caller, &run.project, &run.id)?);
     }
     let resumed = runtime.write(move |tx| {
