@@ -21,10 +21,11 @@ pub use store::SqlStore;
 pub(crate) use schema::{Dialect, create_or_check};
 pub(crate) use worker::{Connection, Control, LONG_LOCK_MILLIS};
 
-use crate::StoreError;
+use crate::{InstanceRecord, StoreError};
 use encryption::Cipher;
 use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
-use formwork_store_core::backend::StoreResult;
+use formwork_store_core::Record as _;
+use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::HashMap;
 
@@ -155,6 +156,11 @@ pub(crate) struct SqlTables<'a> {
     unchecked_write: Option<&'static str>,
 }
 
+/// A write of a process that was left running during a rotation.
+#[derive(Debug, thiserror::Error)]
+#[error("the instance key was rotated; restart this process with the new key")]
+struct KeyRotated;
+
 impl<'a> SqlTables<'a> {
     pub(crate) fn new(tx: &'a mut dyn SqlTx) -> Self {
         Self {
@@ -172,6 +178,19 @@ impl<'a> SqlTables<'a> {
         self.require_key()?;
         self.tx.forget_rehearsed(sql);
         self.tx.execute(sql, params)
+    }
+
+    /// Fails if the store belongs to another key than that of a write job. The job checks that before its first write or
+    /// at its end, so that the record is fetched together with the job's own reads.
+    fn require_key(&mut self) -> StoreResult<()> {
+        let (Some(doing), Some(key)) = (self.unchecked_write, &self.cipher.0) else { return Ok(()) };
+        let expected = key.id().to_string();
+        let record = InstanceRecord::decode_found(self.object(InstanceRecord::ID)?)?;
+        if record.is_some_and(|record| record.doc.key_id != expected) {
+            return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
+        }
+        self.unchecked_write = None;
+        Ok(())
     }
 
     /// Rehearses steps on tables of their own, so that the job remembers nothing of them.

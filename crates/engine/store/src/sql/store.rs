@@ -5,7 +5,6 @@ use super::worker::{Connection, JobError, JobResult, ReadPass, Readers, Writer};
 use super::{Cipher, Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_core_model::InstanceKey;
-use formwork_store_core::Record as _;
 use formwork_store_core::backend::{Backend, ObjectTables as _, Snapshots, StoreResult, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
@@ -67,26 +66,6 @@ impl<Database> SqlStore<Database> {
 
 fn no_thread(error: std::io::Error) -> StoreError {
     StoreError::Fault { doing: "starting a thread", source: Box::new(error) }
-}
-
-/// A write of a process that was left running during a rotation.
-#[derive(Debug, thiserror::Error)]
-#[error("the instance key was rotated; restart this process with the new key")]
-struct KeyRotated;
-
-impl SqlTables<'_> {
-    /// Fails if the store belongs to another key than that of a write job. The job checks that before its first write or
-    /// at its end, so that the record is fetched together with the job's own reads.
-    pub(super) fn require_key(&mut self) -> StoreResult<()> {
-        let (Some(doing), Some(key)) = (self.unchecked_write, &self.cipher.0) else { return Ok(()) };
-        let expected = key.id().to_string();
-        let record = InstanceRecord::decode_found(self.object(InstanceRecord::ID)?)?;
-        if record.is_some_and(|record| record.doc.key_id != expected) {
-            return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
-        }
-        self.unchecked_write = None;
-        Ok(())
-    }
 }
 
 impl<Database: 'static> Backend for SqlStore<Database> {

@@ -52,6 +52,16 @@ impl Place {
         store
     }
 
+    /// The records of a filled store, with its saved plan decrypted.
+    fn readable(&self, name: &str) -> BTreeMap<String, Vec<Vec<Value>>> {
+        let store = self.open(name);
+        store.bind_to_key(&key(1));
+        let saved = self.runtime.block_on(store.reader().saved_plan(&PlanHash([1; 32]))).unwrap().unwrap();
+        let mut records = contents(&self.path(name));
+        records.insert("saved_plans".to_owned(), vec![vec![Value::Text(format!("{saved:?}"))]]);
+        records
+    }
+
     fn backup(&self, name: &str) -> Vec<u8> {
         backup(Ledger::sqlite(&self.path(name), Access::Read).unwrap())
     }
@@ -242,21 +252,21 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
 fn a_migration_with_another_key_changes_nothing() {
     let place = Place::new();
     drop(place.filled("store"));
-    let migrated = contents(&place.path("store"));
+    let migrated = place.readable("store");
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(migration::BACK_TO_10).unwrap();
     let before = contents(&place.path("store"));
     let refused = place.ledger("store").migrate(&key(2), &migration::Unchanged);
     assert!(matches!(refused, Err(AdminError::OtherKey)), "{refused:?}");
     assert_eq!(contents(&place.path("store")), before);
     migration::migrate(&place.path("store"));
-    assert_eq!(contents(&place.path("store")), migrated);
+    assert_eq!(place.readable("store"), migrated);
 }
 
 #[test]
 fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
     let place = Place::new();
     drop(place.filled("store"));
-    let mut before = contents(&place.path("store"));
+    let mut before = place.readable("store");
     assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("15".into())]));
     let older = &format!(
         "{}; DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'",
@@ -264,7 +274,7 @@ fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
     );
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     migration::migrate(&place.path("store"));
-    let mut after = contents(&place.path("store"));
+    let mut after = place.readable("store");
     // The history of each operation is marked as still to be built.
     let marks = after.remove("history").unwrap();
     assert!(

@@ -62,6 +62,7 @@ pub(crate) fn format_3(text: &str, clustered: &str, serial: &str) -> String {
 }
 
 pub(crate) async fn assert_whole(store: &dyn Store) {
+    store.bind_to_key(&key());
     let reader = store.reader();
     let dump = format_3("", "", "");
     let targets = format!("targets:{PROJECT}");
