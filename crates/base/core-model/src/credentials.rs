@@ -2,6 +2,8 @@
 
 use crate::setting_names::{holds_headers, is_plain_header, is_sealed_in_targets, is_secret_in_objects};
 use crate::{Json, Path, Segment, Tree};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use formwork_secret::has_secret_form;
 
 /// The starts of the tokens that well-known services issue.
@@ -51,10 +53,11 @@ pub fn in_object<L: Clone>(properties: &Tree<L>) -> Vec<Path> {
 
 fn is_credential(name: &str, text: &str) -> bool {
     let is_public = text.starts_with("arn:") || METHODS.contains(&text.to_ascii_lowercase().as_str());
-    is_secret_in_objects(name) && !is_public
+    let is_count = name.to_ascii_lowercase().ends_with("tokens") && text.parse::<u32>().is_ok();
+    is_secret_in_objects(name) && !is_public && !is_count
 }
 
-/// Whether a text is a credential by its form, or is a document or a script that sets one.
+/// Whether a text is a credential by its form, or is a document or a script that sets one, also in base64.
 fn has_credential(text: &str) -> bool {
     if let Ok(document @ (Json::Object(_) | Json::Array(_))) = serde_json::from_str(text) {
         return !in_object(&Tree::<()>::Plain(document)).is_empty();
@@ -62,6 +65,9 @@ fn has_credential(text: &str) -> bool {
     has_secret_form(text)
         || TOKEN_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
         || text.lines().any(sets_credential)
+        || BASE64_STANDARD.decode(text).is_ok_and(|bytes| {
+            str::from_utf8(&bytes).is_ok_and(|text| !text.is_empty() && has_credential(text))
+        })
 }
 
 /// Whether a line gives a credential a literal value, as `password: sunshine` and `run -e DB_PASSWORD=sunshine app` do.
@@ -155,6 +161,7 @@ mod tests {
             json!({ "url": "postgres://app:a1@db/shop" }),
             json!({ "user_data": "#!/bin/sh\nexport DB_PASSWORD='a1'\n" }),
             json!({ "user_data": "docker run -e TABLE=orders -e DB_PASSWORD=a1 shop" }),
+            json!({ "user_data": BASE64_STANDARD.encode("#!/bin/sh\nexport API_TOKEN=a1\n") }),
             json!({ "content": "user = 'app';\npassword = 'a1';\n" }),
             json!({ "containers": r#"[{"environment": [{"name": "API_TOKEN", "value": "a1"}]}]"# }),
         ] {
@@ -169,6 +176,7 @@ mod tests {
             "secret": "arn:aws:secretsmanager:eu:1:secret:db", "allowed_headers": ["*"], "secretName": "db",
             "policy": r#"{"Action": ["secretsmanager:GetSecretValue", "sts:GetSessionToken"]}"#,
             "body": "UPDATE users SET\n password = crypt($1),\n token = $2", "user_data": "DB_PASSWORD=$(cat /run/db)",
+            "MAX_TOKENS": "4096", "content": "max_tokens: 4096", "user_data_base64": BASE64_STANDARD.encode("TABLE=orders"),
         });
         assert_eq!(found(in_object, properties), [""; 0]);
     }
