@@ -30,7 +30,10 @@ pub(super) struct ClientIdentity(rcgen::CertifiedKey<rcgen::KeyPair>);
 
 impl ClientIdentity {
     pub(super) fn generate() -> Result<Self, rcgen::Error> {
-        rcgen::generate_simple_self_signed([HOST.to_owned()]).map(Self)
+        // Each start of a provider waits for this key, and the library's default curve is slower.
+        let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let cert = rcgen::CertificateParams::new([HOST.to_owned()])?.self_signed(&signing_key)?;
+        Ok(Self(rcgen::CertifiedKey { cert, signing_key }))
     }
 
     /// The value of `PLUGIN_CLIENT_CERT`. It is not a secret.

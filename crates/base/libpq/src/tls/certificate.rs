@@ -121,7 +121,9 @@ mod tests {
         parameters.distinguished_name.push(rcgen::DnType::CommonName, "db");
         parameters.not_before = rcgen::date_time_ymd(1999, 1, 1);
         parameters.not_after = rcgen::date_time_ymd(2100, 1, 1);
-        let made = parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+        let made = parameters
+            .self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap();
         let der: &[u8] = made.der();
         let certificate = Certificate::parse(der).unwrap();
         assert_eq!(certificate.validity(), Some((915_148_800, 4_102_444_800)));
