@@ -2,13 +2,18 @@
 
 use super::forced::names_in_flags;
 use formwork_core_model::group::inner_path;
-use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, Plan, Row, RowRef, as_text, same};
+use formwork_core_model::{
+    Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, Row, RowRef, StackId, TypeName, as_text,
+    same,
+};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
+use std::collections::{HashMap, HashSet};
+use std::iter::repeat;
 
 /// The most resources for which the message spells out `--force`.
 const MAX_FLAGS: usize = 5;
@@ -37,8 +42,8 @@ fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Optio
     if forma.selection.keep_drift {
         return Some("`--on-drift keep` keeps no resource that your edit changes or needs");
     }
-    let is_drifted =
-        |row: &RowRef| unforced.iter().any(|overwrite| row.existing() == Some(&overwrite.drift.row));
+    let drifted: HashSet<_> = unforced.iter().map(|overwrite| &overwrite.drift.row).collect();
+    let is_drifted = |row: &RowRef| row.existing().is_some_and(|id| drifted.contains(id));
     let mut others = plan.steps.iter().filter(|step| step.action.has_effect() && !is_drifted(&step.row));
     let has_own_change = others.any(|step| !step.references.iter().any(is_drifted));
     // A resource with mixed parts may have to cover what the other changes add.
@@ -86,14 +91,20 @@ pub(crate) fn error_with_hints(
         described.len(),
         described.join(", "),
     );
+    let declared = declarations(forma, &prepared.plan);
+    let rows: HashMap<_, _> =
+        prepared.rows.iter().rev().flat_map(|row| row.objects().zip(repeat(row))).collect();
     let mut found = Diagnostics::default();
     for (overwrite, name) in unforced.iter().zip(&names) {
         let drift = &overwrite.drift;
-        let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
+        let row = rows.get(&(&drift.resource_type, &drift.physical_resource_id));
+        // It is the root if the resource is no longer declared.
+        let at = row.and_then(|row| declared.get(&(row.stack.clone(), &row.type_name, &row.label)).copied());
+        let at = at.cloned().unwrap_or_default();
         for (path, message) in drift_messages(drift, at.is_root()) {
             let resource = shell_word(name);
             let name = &word(name, drift, path);
-            let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
+            let is_omitted = row.zip(path).is_some_and(|(row, path)| is_unset(row, path));
             let patches = drift.patch.as_ref().filter(|origin| {
                 path.is_none_or(|path| origin.properties.iter().any(|name| Path::of([name]).contains(path)))
             });
@@ -148,24 +159,22 @@ fn notes_on_renaming(plan: &Plan, overwrite: &Overwrite, name: &str) -> Vec<Stri
 }
 
 /// Whether a drifted property is one that the last reconcile omitted.
-fn is_unset(rows: &[Row], drift: &ResourceDrift, path: &Path) -> bool {
-    let row = rows.iter().find(|row| row.has(&drift.resource_type, &drift.physical_resource_id));
-    let object = row.and_then(|row| row.current.as_ref());
-    object.is_some_and(|object| object.unset.iter().any(|name| Path::of([name]) == *path))
+fn is_unset(row: &Row, path: &Path) -> bool {
+    row.current.as_ref().is_some_and(|object| object.unset.iter().any(|name| Path::of([name]) == *path))
 }
 
-/// The path of a drifted resource's declaration; the root if it is no longer declared.
-fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) -> Path {
-    let is_drifted_row = |row: &&Row| row.has(&drift.resource_type, &drift.physical_resource_id);
-    let Some(row) = rows.iter().find(is_drifted_row) else { return Path::root() };
-    let declares_row = |resource: &&formwork_forma_model::Resource| {
-        let labels = std::iter::once(&resource.label).chain(&resource.alias);
-        // A stack's id is a hash, so it is compared last.
-        resource.type_name == row.type_name
-            && labels.into_iter().any(|label| *label == row.label)
-            && stack_id(&plan.project, &resource.stack) == row.stack
-    };
-    forma.resources.iter().find(declares_row).map_or_default(|resource| resource.path.clone())
+/// The paths of a forma's declarations by stack, type, and label or alias. The first of several counts.
+fn declarations<'f>(forma: &'f Forma, plan: &Plan) -> HashMap<(StackId, &'f TypeName, &'f Label), &'f Path> {
+    let mut paths = HashMap::new();
+    for resource in forma.resources.iter().rev() {
+        for label in std::iter::once(&resource.label).chain(&resource.alias) {
+            paths.insert(
+                (stack_id(&plan.project, &resource.stack), &resource.type_name, label),
+                &resource.path,
+            );
+        }
+    }
+    paths
 }
 
 /// The messages for an object's drift, each with its property's path if it has one.
