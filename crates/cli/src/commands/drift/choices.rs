@@ -4,22 +4,28 @@ use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle, has_mask};
 use formwork_core_model::{Amendment, Segment};
 use formwork_forma::Forma;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Words the choices for the changes of one run.
 pub(super) struct Choices<'a> {
-    forma: &'a Forma,
+    /// The labels that several resources have.
+    ambiguous: BTreeSet<&'a str>,
     /// The command line that applies the forma.
     apply: String,
-    /// The names of the resources whose drift is left, each with whether its declaration has an edit.
-    left: BTreeMap<String, bool>,
+    /// The number of resources whose drift is left.
+    left: usize,
+    /// The names of those whose declarations have an edit.
+    edited: BTreeSet<String>,
     /// The stack and the name of each resource whose secret has changed. While a stack has one, its other new strings are concealed too.
     secrets: Vec<(Option<String>, String)>,
 }
 
 impl<'a> Choices<'a> {
     pub(super) fn new(forma: &'a Forma, apply: String, absorbed: &Absorbed<'_>) -> Self {
-        let mut left = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        let labels = forma.resources.iter().map(|resource| resource.label.as_str());
+        let ambiguous = labels.filter(|label| !seen.insert(*label)).collect();
+        let (mut left, mut edited) = (0, BTreeSet::new());
         for outcomes in
             absorbed.outcomes.chunk_by(|one, other| std::ptr::eq(one.change.resource, other.change.resource))
         {
@@ -27,29 +33,32 @@ impl<'a> Choices<'a> {
                 outcome.refusal.as_ref().is_none_or(|refusal| refusal.obstacle == Obstacle::Conflict)
             };
             if outcomes.iter().any(|outcome| outcome.refusal.is_some()) {
-                left.insert(name(forma, outcomes[0].change.resource), outcomes.iter().any(is_edited));
+                left += 1;
+                edited.extend(
+                    outcomes.iter().any(is_edited).then(|| name(&ambiguous, outcomes[0].change.resource)),
+                );
             }
         }
         let changes = absorbed.outcomes.iter().map(|outcome| outcome.change);
         let secrets = changes
             .filter(|change| is_of_secret(*change))
-            .map(|change| (change.resource.stack.clone(), name(forma, change.resource)))
+            .map(|change| (change.resource.stack.clone(), name(&ambiguous, change.resource)))
             .collect();
-        Self { forma, apply, left, secrets }
+        Self { ambiguous, apply, left, edited, secrets }
     }
 
     /// A line for each choice.
     pub(super) fn lines(&self, ChangeOutcome { change, refusal, .. }: &ChangeOutcome<'_>) -> Vec<String> {
         let Some(refusal) = refusal else { return Vec::new() };
         let apply = &self.apply;
-        let own = name(self.forma, change.resource);
+        let own = name(&self.ambiguous, change.resource);
         // The drift of the others must not stop the command, and that of an edited resource cannot be kept.
         let mut keeping = " --on-drift keep".to_owned();
-        for (other, _) in self.left.iter().filter(|(other, is_edited)| **is_edited && **other != own) {
+        for other in self.edited.iter().filter(|other| **other != own) {
             keeping.extend([" --exclude ", other]);
         }
         let mut leave = format!("{apply}{keeping}");
-        if self.left.get(&own) == Some(&true) {
+        if self.edited.contains(&own) {
             leave.extend([" --exclude ", own.as_str()]);
         }
         let ignore = format!("add `ignoreChanges {{ {} }}` to the resource", ignored_paths(*change));
@@ -69,7 +78,7 @@ impl<'a> Choices<'a> {
             Obstacle::Shared(_) => format!("give it a value of its own, or {ignore}"),
             _ => format!("edit the code, or {ignore}"),
         };
-        let others = if self.left.len() > 1 { &keeping } else { "" };
+        let others = if self.left > 1 { &keeping } else { "" };
         let mut lines =
             vec![format!("to keep it, {keep}"), format!("to undo it, run `{apply} --force={own}{others}`")];
         if refusal.obstacle == Obstacle::InModule {
@@ -97,8 +106,8 @@ fn is_of_secret(change: Change<'_>) -> bool {
 }
 
 /// The word that names a resource in a flag: its label or, if another has it too, its address.
-fn name(forma: &Forma, Drifted { stack, type_name, label, .. }: &Drifted) -> String {
-    if forma.resources.iter().filter(|resource| resource.label.as_str() == label).count() <= 1 {
+fn name(ambiguous: &BTreeSet<&str>, Drifted { stack, type_name, label, .. }: &Drifted) -> String {
+    if !ambiguous.contains(label.as_str()) {
         return shell_word(label);
     }
     shell_word(&format!("{}/{type_name}/{label}", stack.as_deref().unwrap_or_default()))
