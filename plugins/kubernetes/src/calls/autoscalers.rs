@@ -1,7 +1,7 @@
 //! Keeps Formwork and an autoscaler from fighting over a workload's replica count. The declared count is written only
 //! when it changes, or when the autoscaler is deleted.
 
-use super::{collection, delete, escaped, find};
+use super::{collection, delete, find};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::object::replicas::{
@@ -186,10 +186,7 @@ async fn reset_count(session: &Session, workload: &Identity, deleted: &Identity)
     }
     let patch = json!({"metadata": {"annotations": {COUNT_ANNOTATION: null}}, "spec": {"replicas": count}});
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let request = collection(&found.api, &workload.namespace).patch(
-        &escaped(&workload.name),
-        &parameters,
-        &Patch::Merge(patch),
-    );
+    let request =
+        collection(&found.api, &workload.namespace).patch(&workload.name, &parameters, &Patch::Merge(patch));
     session.send(request).await.map(drop)
 }

@@ -1,7 +1,7 @@
 //! Deletes a `StatefulSet` that is replaced, so that its successor takes over its claims and, if it can, its pods.
 
 use super::write::{delete, delete_with};
-use super::{LiveObject, api_of, collection, escaped, find, list_all};
+use super::{LiveObject, api_of, collection, find, list_all};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
@@ -100,7 +100,7 @@ async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject
             json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}),
         );
         let sets = collection(&set.api, &identity.namespace);
-        session.send(sets.patch(&escaped(&identity.name), &parameters, &patch)).await?;
+        session.send(sets.patch(&identity.name, &parameters, &patch)).await?;
     }
     // A set that retains its claims needs no permission to list them.
     let claims = match list_all(session, &claims_api(), &identity.namespace).await {
@@ -118,9 +118,9 @@ async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject
     let patch =
         Patch::Strategic(json!({"metadata": {"ownerReferences": [{"$patch": "delete", "uid": uid}]}}));
     for claim in owned {
-        let name = escaped(text(&claim["metadata"]["name"]));
+        let name = text(&claim["metadata"]["name"]);
         match session
-            .send(collection(&claims_api(), &identity.namespace).patch(&name, &parameters, &patch))
+            .send(collection(&claims_api(), &identity.namespace).patch(name, &parameters, &patch))
             .await
         {
             Err(failure) if failure.cause != Cause::Missing => return Err(failure),

@@ -36,14 +36,14 @@ use kube::core::params::{GetParams, ListParams};
 use kube::core::{ApiResource, DynamicObject, Request, Resource as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// `kube` puts names into URLs as they are, and those of roles may have any character.
+/// `kube` encodes only the name of an object, and puts the rest of a path into the URL as it is.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
 
 /// The size of a page of metadata, and the most objects that are read through one list.
 const PAGE: u32 = 500;
 const MAX_LISTED: usize = 50_000;
 
-/// Percent-encodes a name for a URL path.
+/// Percent-encodes a part of a URL path.
 fn escaped(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
 }
@@ -139,7 +139,7 @@ pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Optio
 /// Reads an object in exactly the API version of its identity; `None` if it does not exist.
 async fn find_in_version(session: &Session, identity: &Identity) -> Result<Option<LiveObject>, Failure> {
     let api = resolve(session, identity).await?;
-    let request = collection(&api, &identity.namespace).get(&escaped(&identity.name), &GetParams::default());
+    let request = collection(&api, &identity.namespace).get(&identity.name, &GetParams::default());
     match session.send(request).await {
         Ok(answer) => Ok(Some(LiveObject { api, live: answer.body })),
         Err(failure) => match failure.cause {

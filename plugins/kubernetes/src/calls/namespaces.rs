@@ -5,7 +5,7 @@
 
 use super::contents::{Going, Leaving, Remaining, check_unmarked, remaining};
 use super::write::{Mode, try_create};
-use super::{LiveObject, collection, escaped, find};
+use super::{LiveObject, collection, find};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::object::namespace_use::{
@@ -179,8 +179,7 @@ async fn remove(session: &Session, found: &LiveObject, identity: &Identity) -> R
         uid: Some(text(&metadata["uid"]).to_owned()),
         resource_version: Some(text(&metadata["resourceVersion"]).to_owned()),
     });
-    let answer =
-        session.send(collection(&found.api, "").delete(&escaped(&identity.name), &parameters)).await?;
+    let answer = session.send(collection(&found.api, "").delete(&identity.name, &parameters)).await?;
     Ok(Some(answer.body).filter(is_terminating))
 }
 
@@ -190,8 +189,8 @@ async fn annotate(session: &Session, found: &LiveObject, annotations: &Json) -> 
     let patch =
         json!({"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations}});
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let name = escaped(text(&metadata["name"]));
-    session.send(collection(&found.api, "").patch(&name, &parameters, &Patch::Merge(patch))).await.map(drop)
+    let name = text(&metadata["name"]);
+    session.send(collection(&found.api, "").patch(name, &parameters, &Patch::Merge(patch))).await.map(drop)
 }
 
 /// The properties that are returned for a user's resource: only the namespace's identity.

@@ -2,7 +2,7 @@
 
 use super::autoscalers::{Count, resolve_count};
 use super::helm::stored_manifests;
-use super::{LiveObject, collection, escaped, find, no_kind, resolve};
+use super::{LiveObject, collection, find, no_kind, resolve};
 use crate::connection::{ApiResponse, Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
@@ -228,11 +228,8 @@ async fn apply(
     mode: Mode,
 ) -> Result<ApiResponse, Failure> {
     let parameters = PatchParams { dry_run: mode == Mode::DryRun, ..PatchParams::apply(MANAGER).force() };
-    let request = collection(api, &identity.namespace).patch(
-        &escaped(&identity.name),
-        &parameters,
-        &Patch::Apply(&manifest),
-    );
+    let request =
+        collection(api, &identity.namespace).patch(&identity.name, &parameters, &Patch::Apply(&manifest));
     session.send(request).await.map_err(|failure| match failure.cause {
         Cause::NoKind => no_kind(session, identity),
         Cause::Malformed => match unknown_fields::explained(&failure.message, &manifest) {
@@ -253,8 +250,7 @@ async fn set_managers(
     let version = &found.live["metadata"]["resourceVersion"];
     let patch = Patch::Merge(json!({"metadata": {"resourceVersion": version, "managedFields": entries}}));
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let request =
-        collection(&found.api, &identity.namespace).patch(&escaped(&identity.name), &parameters, &patch);
+    let request = collection(&found.api, &identity.namespace).patch(&identity.name, &parameters, &patch);
     session.send(request).await.map(|answer| answer.body)
 }
 
@@ -335,10 +331,7 @@ pub(super) async fn delete_with(
     // With the uid, a request that arrives late cannot delete the object's replacement.
     let uid = Some(text(&live["metadata"]["uid"]).to_owned());
     let parameters = policy.preconditions(Preconditions { uid, resource_version: None });
-    match session
-        .send(collection(&api, &identity.namespace).delete(&escaped(&identity.name), &parameters))
-        .await
-    {
+    match session.send(collection(&api, &identity.namespace).delete(&identity.name, &parameters)).await {
         Ok(answer) => Ok(Some(answer.body).filter(is_terminating)),
         Err(failure) if matches!(failure.cause, Cause::Missing | Cause::NoNamespace | Cause::NoKind) => {
             Ok(None)

@@ -3,7 +3,7 @@
 
 use super::hooks::{RUN_ANNOTATION, create, identity, run_of};
 use super::record::{Record, Run};
-use crate::calls::{collection, delete, escaped, find};
+use crate::calls::{collection, delete, find};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::annotations::{DISPOSABLE, hooks_of, is_restorable};
@@ -69,7 +69,7 @@ async fn write(session: &Session, hook: &Json, object: &Identity, run: &Run) -> 
         }
         let parameters = PostParams { dry_run: false, field_manager: Some(MANAGER.to_owned()) };
         let objects = collection(&found.api, &object.namespace);
-        let request = objects.replace(&escaped(&object.name), &parameters, manifest.to_string().into_bytes());
+        let request = objects.replace(&object.name, &parameters, manifest.to_string().into_bytes());
         let may_recreate = object.kind == "Secret" || DISPOSABLE.contains(&object.kind.as_str());
         match session.send(request).await {
             // The object or one of its fields is immutable.

@@ -3,7 +3,7 @@
 
 use super::identity_of;
 use crate::calls::wait::now;
-use crate::calls::{collection, delete, escaped, find, resolve};
+use crate::calls::{collection, delete, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::phase::Spec;
@@ -101,7 +101,7 @@ pub(super) async fn put(
     });
     let secrets = collection(&resolve(session, secret).await?, &secret.namespace);
     let parameters = PatchParams::apply(MANAGER).force();
-    session.send(secrets.patch(&escaped(&secret.name), &parameters, &Patch::Apply(manifest))).await.map(drop)
+    session.send(secrets.patch(&secret.name, &parameters, &Patch::Apply(manifest))).await.map(drop)
 }
 
 impl Record {

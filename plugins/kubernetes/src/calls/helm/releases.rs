@@ -3,7 +3,7 @@
 
 use super::identity_of;
 use super::record::{put, unpacked};
-use crate::calls::{collection, delete, escaped, find, resolve};
+use crate::calls::{collection, delete, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::phase::{Spec, described};
@@ -210,7 +210,7 @@ pub(super) async fn check(
 async fn patch(session: &Session, record: &Identity, changes: Json) -> Result<(), Failure> {
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     let records = collection(&resolve(session, record).await?, &record.namespace);
-    session.send(records.patch(&escaped(&record.name), &parameters, &Patch::Merge(changes))).await.map(drop)
+    session.send(records.patch(&record.name, &parameters, &Patch::Merge(changes))).await.map(drop)
 }
 
 /// Sets the `owner` label of these records.
