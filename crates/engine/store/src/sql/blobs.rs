@@ -3,7 +3,7 @@
 //! A packed record is `#`, a line with its [`Header`], and its text unless that is in chunks. In the text, `@` and
 //! the number of a blob stand for a large string. Packing loses nothing. Only pruning deletes blobs.
 //!
-//! The members with a target's properties are *private*, and are encrypted. In chunks they are a blob like a large string.
+//! The members with a target's properties are private, and are encrypted. In chunks they are a blob like a large string.
 //! Elsewhere they are in the header, and `!` stands for them.
 
 use super::relative::{absolute, chunks, relative, tokens};
