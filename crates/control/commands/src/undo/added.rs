@@ -95,3 +95,11 @@ pub(super) fn is_restriction(row: &Row, name: &str) -> bool {
     let value = row.current.as_ref().and_then(|object| object.echo.at(&Path::of([name])));
     value.is_some_and(|value| Platform::is_restriction(&row.type_name, name, &value.comparable()))
 }
+
+/// The name of the top-level property that a path is in.
+pub(super) fn property_of(path: &Path) -> &str {
+    match path.segments().first() {
+        Some(Segment::Key(name)) => name,
+        _ => "",
+    }
+}

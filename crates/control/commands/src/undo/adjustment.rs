@@ -4,10 +4,11 @@
 //! references may lead to other values by now (`references.rs`), and the object may have differed from it (`drift.rs`). So
 //! it is adjusted to send the values themselves, while the state records it as it was.
 
+use super::change::{Change, Changes};
 use crate::planning::generators::{key_of_resource, references};
 use formwork_core_model::{
-    Desired, Expr, Lifecycle, Object, Path, Plan, RecordedValues, RefTarget, ResourceDesired, RowId, Stored,
-    StoredLeaf, Subject, with_value,
+    Action, Cause, Condition, Desired, Expr, Guard, Lifecycle, Object, Patch, Path, Plan, RecordedValues,
+    RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, with_value,
 };
 use formwork_deploy::shared::steps::key_of;
 use std::collections::BTreeMap;
@@ -111,6 +112,45 @@ pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments:
         if step.has_inputs() {
             step.recorded = Some(Box::new(adjustment.recorded.clone()));
         }
+    }
+}
+
+/// Adds a step for each resource that ignored more paths before. It follows the update, which has to write those paths.
+pub(super) fn ignore_again(changes: &Changes, plan: &mut Plan) {
+    let mut last_steps = BTreeMap::new();
+    for step in plan.steps.iter().filter(|step| !step.deletes_object()) {
+        last_steps.extend(step.row.existing().map(|row| (row, step)));
+    }
+    let mut records = Vec::new();
+    for (row, last) in last_steps {
+        let Some(then) = changes.get(row).and_then(Change::destination) else { continue };
+        let earlier = &then.declared_metadata().lifecycle().ignore_changes;
+        let mut lifecycle = last.metadata.lifecycle().clone();
+        if earlier.iter().all(|path| lifecycle.ignore_changes.contains(path)) {
+            continue;
+        }
+        lifecycle.ignore_changes.extend(earlier.iter().cloned());
+        records.push(Step {
+            action: Action::Record,
+            when: Condition::Always,
+            guard: Guard::None,
+            inputs: None,
+            before: None,
+            after: None,
+            patch: Patch::None,
+            after_steps: vec![last.id],
+            metadata: last.metadata.with_lifecycle(lifecycle),
+            cause: Cause::new(format!("`{}` ignores its earlier paths again", last.label), None),
+            hooks: None,
+            recorded: None,
+            puts_back: None,
+            rereads_after: Vec::new(),
+            ..last.clone()
+        });
+    }
+    for record in records {
+        let id = plan.steps.last().map_or(record.id, |last| StepId(last.id.0 + 1));
+        plan.steps.push(Step { id, ..record });
     }
 }
 

@@ -137,6 +137,7 @@ impl Undoer<'_> {
         if Box::pin(files::leave_unreturnable(self.planner, changes, &planned)).await? {
             return Ok(None);
         }
+        adjustment::ignore_again(changes, &mut planned.output.plan);
         scope.finish(changes, planned, references).await.map(Some)
     }
 }

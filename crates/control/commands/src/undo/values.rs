@@ -1,7 +1,7 @@
 //! Adjusts the earlier declaration of one resource, so that it sends the values that its object had. A value that somebody has
 //! changed since a failed apply stays.
 
-use super::added::{added, is_blank, sendable};
+use super::added::{added, is_blank, property_of, sendable};
 use super::adjustment::{Adjustment, Adjustments, source_row};
 use super::change::{Change, Changes};
 use super::drift::drifted_values;
@@ -12,6 +12,7 @@ use formwork_core_model::{
     Action, Catalog as _, Lifecycle, Object, Observation, Patch, Path, ResourceDesired, Step, Stored,
     TypeName, TypeRules, same, with_value,
 };
+use formwork_deploy::shared::omitted::begins_at;
 use formwork_services::types::catalog::TypeCatalog;
 use std::sync::Arc;
 
@@ -29,6 +30,10 @@ pub(super) fn return_values(
     for (path, value) in &change.applied.defaults {
         if let Ok(value) = value {
             adjustment.set(resource, path, Some(value));
+            // The earlier declaration may have ignored this value, and the undo has to write it.
+            let mut lifecycle = resource.metadata.lifecycle().clone();
+            lifecycle.ignore_changes.retain(|ignored| !begins_at(ignored, property_of(path)));
+            resource.metadata = resource.metadata.with_lifecycle(lifecycle);
         }
     }
     let Some(present) = &change.now.current else { return adjustment };

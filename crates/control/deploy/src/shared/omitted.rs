@@ -38,7 +38,7 @@ pub fn ignores_all_of(lifecycle: &Lifecycle, name: &str) -> bool {
 }
 
 /// Whether a path pattern can match the top-level property with this name, or something below it.
-fn begins_at(pattern: &PathPattern, name: &str) -> bool {
+pub fn begins_at(pattern: &PathPattern, name: &str) -> bool {
     match pattern.selectors().first() {
         Some(Selector::Name(first) | Selector::Key(first)) => **first == *name,
         Some(Selector::Index(_)) => false,

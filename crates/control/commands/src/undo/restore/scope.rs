@@ -20,8 +20,8 @@ use crate::undo::references::ChangedReferences;
 use async_trait::async_trait;
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
-    Action, Cause, Condition, Desired, Guard, Matching, Mode, OperationId, OperationKind, Ownership, Patch,
-    Plan, Row, RowId, StackDesired, StackId, StackKey, Step, StepId, is_target_stack,
+    Action, Desired, Matching, Mode, OperationId, OperationKind, Ownership, Plan, Row, RowId, StackDesired,
+    StackId, StackKey, is_target_stack,
 };
 use formwork_deploy::assess::{AssessRequest, PlannedCommand};
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -109,7 +109,6 @@ impl UndoScope for RestoreScope<'_> {
         let Restorer { services, planner, .. } = self.restorer;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();
-        ignore_again(changes, plan);
         checks::check_harmless(changes, plan, self.deletes, &services.catalog)?;
 
         // The guards and the engine get the whole rows.
@@ -210,45 +209,6 @@ impl RestoreScope<'_> {
             on_conflict: record_conflict,
         };
         pipeline.starter.start(assessed, operation).await.map(drop)
-    }
-}
-
-/// Adds a step for each resource that ignored more paths before the apply. It follows the update, which has to write those paths.
-fn ignore_again(changes: &Changes, plan: &mut Plan) {
-    let mut last_steps = BTreeMap::new();
-    for step in plan.steps.iter().filter(|step| !step.deletes_object()) {
-        last_steps.extend(step.row.existing().map(|row| (row, step)));
-    }
-    let mut records = Vec::new();
-    for (row, last) in last_steps {
-        let Some(then) = changes.get(row).and_then(Change::destination) else { continue };
-        let earlier = &then.declared_metadata().lifecycle().ignore_changes;
-        let mut lifecycle = last.metadata.lifecycle().clone();
-        if earlier.iter().all(|path| lifecycle.ignore_changes.contains(path)) {
-            continue;
-        }
-        lifecycle.ignore_changes.extend(earlier.iter().cloned());
-        records.push(Step {
-            action: Action::Record,
-            when: Condition::Always,
-            guard: Guard::None,
-            inputs: None,
-            before: None,
-            after: None,
-            patch: Patch::None,
-            after_steps: vec![last.id],
-            metadata: last.metadata.with_lifecycle(lifecycle),
-            cause: Cause::new(format!("`{}` ignores its earlier paths again", last.label), None),
-            hooks: None,
-            recorded: None,
-            puts_back: None,
-            rereads_after: Vec::new(),
-            ..last.clone()
-        });
-    }
-    for record in records {
-        let id = plan.steps.last().map_or(record.id, |last| StepId(last.id.0 + 1));
-        plan.steps.push(Step { id, ..record });
     }
 }
 

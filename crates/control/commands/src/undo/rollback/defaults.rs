@@ -1,6 +1,6 @@
 //! Finds the provider's defaults that later operations have overridden. Inside a group, a rollback cannot send them one by one.
 
-use crate::undo::added::{added, is_blank, is_restriction, sendable};
+use crate::undo::added::{added, is_blank, is_restriction, property_of, sendable};
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
@@ -162,11 +162,4 @@ fn earlier_value(
         return Err("it was set outside Formwork, and its value after that operation is not known");
     }
     Ok(found)
-}
-
-fn property_of(path: &Path) -> &str {
-    match path.segments().first() {
-        Some(Segment::Key(name)) => name,
-        _ => "",
-    }
 }
