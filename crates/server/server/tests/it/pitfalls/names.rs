@@ -285,7 +285,8 @@ async fn a_template_comes_back_with_every_key_as_it_was_written() {
             2
         );
         assert!(shown["outputs"]["toolID"].is_string(), "{}", shown["outputs"]);
-        assert_eq!(shown["resolved_parameters"], json!({ "app_URL": "https://x.test", "API_key": "k" }));
+        // Among the resources, only such a header uses `API_key`.
+        assert_eq!(shown["resolved_parameters"], json!({ "app_URL": "https://x.test", "API_key": "***" }));
         assert_eq!(
             shown["resolved_metadata"],
             json!({ "ownerTeam": "x", "Nested_Key": { "camelCase": "k" } })
