@@ -5,6 +5,12 @@ use formwork_rig::is_step_progress;
 use std::io::{self, BufRead as _, BufReader};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
+/// The caller's `python3` by its full path, since a closed environment may find an older one.
+pub(crate) fn python() -> Result<Command, TaskError> {
+    let path = crate::output("python3", &["-c", "import sys; print(sys.executable)"])?;
+    Ok(Command::new(path.trim()))
+}
+
 /// A child process, which is killed when this is dropped.
 pub(crate) struct Process(Child);
 

@@ -4,7 +4,6 @@
 
 use crate::{TaskError, cargo, process, root};
 use formwork_rig::close_environment;
-use std::process::Command;
 
 /// Runs the campaign in a closed environment. Its script gets the options other than `--bin`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
@@ -12,7 +11,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let formwork = cargo::formwork(directory, cargo::FAST)?;
     let home = tempfile::tempdir().map_err(TaskError::file("temporary directory"))?;
 
-    let mut python = Command::new("python3");
+    let mut python = process::python()?;
     close_environment(&mut python, home.path());
     python.arg("-B").arg(root().join("xtask/src/journeys/random_projects.py"));
     process::run(python.arg("--formwork").arg(formwork).args(options))

@@ -4,7 +4,6 @@
 
 use crate::{TaskError, cargo, process, root};
 use formwork_rig::{Terraform, TestPostgres, close_environment};
-use std::process::Command;
 
 /// Runs the campaign in a closed environment. Its script gets the options other than `--bin`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
@@ -15,7 +14,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let postgres = TestPostgres::start()
         .map_err(|reason| TaskError::Failed { command: "postgres".to_owned(), stderr: reason.to_string() })?;
 
-    let mut python = Command::new("python3");
+    let mut python = process::python()?;
     close_environment(&mut python, home.path());
     python.arg("-B").arg(root().join("xtask/src/journeys/random_reviews.py"));
     python.arg("--formwork").arg(formwork).arg("--postgres").arg(postgres.directory());
