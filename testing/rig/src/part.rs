@@ -27,6 +27,7 @@ const ARCHIVE_2_7: &str = "terraform-provider-archive=2.7.1";
 const ARCHIVE_2_8: &str = "terraform-provider-archive=2.8.0";
 const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
+const MINIO: &str = "minio-server=2025.01.20.14.49.07";
 const MOTO: &str = "moto[server]==5.2.7";
 const SIGN_ON_PACKAGES: [&str; 4] =
     ["oidc-provider@9.17.0", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.101.0"];
@@ -55,6 +56,8 @@ pub enum Part {
     Archive(u8),
     /// The AWS emulator.
     Moto,
+    /// A server with the API of S3, for a state in a bucket.
+    Minio,
     /// An OpenID provider, a driver of browsers, GitHub's client of its runner, and the linter of the scripts that use them.
     SignOn,
     /// A driver of browsers, a checker of accessibility, and the type checker of the console.
@@ -71,7 +74,7 @@ pub enum Part {
 
 impl Part {
     /// What the tests need.
-    pub const FOR_TESTS: [Self; 13] = [
+    pub const FOR_TESTS: [Self; 14] = [
         Self::Terraform,
         Self::HashicorpTerraform,
         Self::Vault,
@@ -79,6 +82,7 @@ impl Part {
         Self::Archive(7),
         Self::Archive(8),
         Self::Moto,
+        Self::Minio,
         Self::SignOn,
         Self::Console,
         Self::Kubernetes(30),
@@ -91,7 +95,7 @@ impl Part {
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
-            .chain([Self::Vault, Self::Dns, Self::Zig, Self::Terragrunt])
+            .chain([Self::Vault, Self::Dns, Self::Minio, Self::Zig, Self::Terragrunt])
             .chain([7, 8].map(Self::Archive))
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
@@ -158,6 +162,7 @@ impl Part {
             Self::Dns => vec![DNS_PROVIDER.to_owned()],
             Self::Archive(minor) => vec![if minor == 7 { ARCHIVE_2_7 } else { ARCHIVE_2_8 }.to_owned()],
             Self::Moto => vec![MOTO.to_owned()],
+            Self::Minio => vec![MINIO.to_owned()],
             Self::Mcp => vec![MCP_FOR_PYTHON.to_owned(), MCP_FOR_NODE.to_owned()],
             Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
             Self::SignOn => SIGN_ON_PACKAGES.map(str::to_owned).to_vec(),
@@ -196,6 +201,7 @@ impl fmt::Display for Part {
             Self::Vault => formatter.write_str("vault"),
             Self::Dns => formatter.write_str("dns"),
             Self::Moto => formatter.write_str("moto"),
+            Self::Minio => formatter.write_str("minio"),
             Self::Zig => formatter.write_str("zig"),
             Self::Mcp => formatter.write_str("mcp"),
             Self::Console => formatter.write_str("console"),
