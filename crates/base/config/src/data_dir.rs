@@ -81,7 +81,12 @@ impl DataDir {
         self.path.join("formwork.db")
     }
 
-    /// The file that shows that the directory was used with a PostgreSQL database.
+    /// The directory with a file for each bucket, which holds the highest entry of its log that this machine has seen.
+    pub fn seen_entries(&self) -> PathBuf {
+        self.root.join("buckets")
+    }
+
+    /// The file that shows that the directory was used with a PostgreSQL database or a bucket.
     pub fn postgres_marker(&self) -> PathBuf {
         self.path.join("postgres.marker")
     }

@@ -1,6 +1,6 @@
 //! The choice of the database that stores the state.
 
-use crate::{ConfigError, DataDir};
+use crate::{BucketUrl, Cloud, ConfigError, DataDir};
 use formwork_secret::Secret;
 use std::path::PathBuf;
 
@@ -11,17 +11,22 @@ pub enum Database {
     Sqlite(PathBuf),
     /// A PostgreSQL server; the URL may hold a password.
     Postgres(Secret<String>),
+    /// A prefix in a bucket.
+    Bucket(BucketUrl),
 }
 
 impl Database {
-    /// Reads `FORMWORK_DATABASE_URL`: `postgres://…`, `postgresql://…`, `host=… …`, `sqlite:<path>`, or a path.
-    /// Without it, the file of the data directory.
+    /// Reads `FORMWORK_DATABASE_URL`: `postgres://…`, `postgresql://…`, `host=… …`, the URL of a bucket,
+    /// `sqlite:<path>`, or a path. Without it, the file of the data directory.
     ///
     /// # Errors
     /// [`ConfigError::UnknownDatabase`] for any other scheme, and [`ConfigError::NotADatabase`] for a path that
     /// looks like a mistyped connection string: its password would become part of a file name.
     pub fn parse(url: Option<&str>, data_dir: &DataDir) -> Result<Self, ConfigError> {
         let Some(url) = url else { return Ok(Self::Sqlite(data_dir.database())) };
+        if Cloud::from_url(url).is_some() {
+            return BucketUrl::parse(url).map(Self::Bucket).map_err(ConfigError::InvalidBucket);
+        }
         // PostgreSQL's other form of connection string: `host=… dbname=…`.
         if url.split_once('=').is_some_and(|(word, _)| formwork_libpq::is_keyword(word.trim())) {
             return Ok(Self::Postgres(Secret::new(url.to_owned())));
@@ -64,6 +69,7 @@ mod tests {
         match Database::parse(url, &DataDir::at("/data")) {
             Ok(Database::Sqlite(path)) => format!("sqlite {}", path.display()),
             Ok(Database::Postgres(url)) => format!("postgres {}", url.expose()),
+            Ok(Database::Bucket(url)) => format!("bucket {url}"),
             Err(error) => error.to_string(),
         }
     }
@@ -77,6 +83,7 @@ mod tests {
         assert_eq!(parsed(Some("sqlite:///tmp/x.db")), "sqlite /tmp/x.db");
         assert_eq!(parsed(Some("postgres://u:p@h/d")), "postgres postgres://u:p@h/d");
         assert_eq!(parsed(Some("postgresql://h/d")), "postgres postgresql://h/d");
+        assert_eq!(parsed(Some("s3://b/p?region=eu-west-1")), "bucket s3://b/p");
     }
 
     #[test]

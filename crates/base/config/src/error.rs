@@ -49,6 +49,9 @@ pub enum ConfigError {
         "`FORMWORK_DATABASE_URL` looks like a connection string, but is not in one of PostgreSQL's two forms"
     )]
     NotADatabase,
+    /// `FORMWORK_DATABASE_URL` names a bucket, and is invalid.
+    #[error("`FORMWORK_DATABASE_URL` {0}")]
+    InvalidBucket(crate::BucketUrlError),
     /// There is no home directory to build a default from.
     #[error("cannot locate the data directory: neither `FORMWORK_DATA_DIR` nor `HOME` is set")]
     NoHome,
@@ -181,7 +184,7 @@ impl ConfigError {
         match self {
             Self::MalformedProfiles { mistake, .. } => mistake.map(str::to_owned),
             Self::UnknownDatabase { .. } => {
-                Some("use `postgres://user@host/database`, or the path of a SQLite file".to_owned())
+                Some("use `s3://bucket/prefix`, `postgres://user@host/database`, or the path of a SQLite file".to_owned())
             }
             Self::NotADatabase => Some(
                 "use `postgres://user@host/database` or `host=… user=… dbname=…`, without quotes around it; for a \

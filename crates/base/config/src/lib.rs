@@ -14,6 +14,7 @@
 //!   system's commit URL;
 //! - the CLI, for Terraform's variables, for a template's parameters, and for those that it passes to child processes;
 //! - `libpq`, for PostgreSQL's variables and the user's name and home, also on behalf of the store;
+//! - the store, for the variables of the cloud that has its bucket;
 //! - a plugin's process, for the variables that its host sets;
 //! - the OpenTelemetry SDK, for some of its standard variables.
 //!
@@ -21,6 +22,7 @@
 //! `charts`.
 
 mod admin_token;
+mod bucket;
 mod confinement;
 mod connection;
 mod data_dir;
@@ -41,6 +43,7 @@ mod settings;
 mod shared_database;
 mod variables;
 
+pub use bucket::{BucketUrl, BucketUrlError, Cloud};
 pub use confinement::{ConfinementMode, ConfinementSettings, Risk, TargetGrant};
 pub use connection::{Connection, ConnectionRequest};
 pub use data_dir::DataDir;
@@ -56,5 +59,5 @@ pub use plugins::{PluginEntry, PluginSettings, is_private_variable};
 pub use profile::{Profile, Profiles};
 pub use reference::reference_page;
 pub use settings::{LogLevel, Settings};
-pub use shared_database::{ConfirmedDatabases, SharedDatabase};
+pub use shared_database::{ConfirmedDatabases, SharedDatabase, SharedUrlError};
 pub use variables::{FILES, FileEntry, VARIABLES, Variable, name};

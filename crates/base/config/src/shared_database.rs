@@ -1,6 +1,6 @@
-//! PostgreSQL databases that projects name, and the user's list of those that may be connected to.
+//! The databases and buckets that projects name, and the user's list of those that may be connected to.
 
-use crate::{ConfigError, Database, Environment, Profiles, json_file};
+use crate::{BucketUrl, BucketUrlError, Cloud, ConfigError, Database, Environment, Profiles, json_file};
 use formwork_files::{Flush, Mode};
 use formwork_libpq::SharingError;
 use formwork_secret::Secret;
@@ -15,13 +15,35 @@ pub struct SharedDatabase {
     place: String,
 }
 
+/// The reason that a project cannot name a URL. It continues a sentence, and quotes no value.
+#[derive(Debug, thiserror::Error)]
+pub enum SharedUrlError {
+    /// It has none of the known schemes.
+    #[error("must be a URL such as `s3://bucket/prefix` or `postgres://user@host/database`")]
+    NotUrl,
+    /// It is PostgreSQL's.
+    #[error("{0}. Passwords, certificates and other local settings belong in the `PG*` variables")]
+    Postgres(SharingError),
+    /// It is a bucket's.
+    #[error(transparent)]
+    Bucket(#[from] BucketUrlError),
+}
+
 impl SharedDatabase {
     /// Parses a database URL from a project's file, and checks that it has no credential or local setting.
     ///
     /// # Errors
     /// The URL cannot be shared. The reason continues a sentence, and quotes no value.
-    pub fn parse(url: &str) -> Result<Self, SharingError> {
-        Ok(Self { place: formwork_libpq::check_shared(url)?, url: url.to_owned() })
+    pub fn parse(url: &str) -> Result<Self, SharedUrlError> {
+        let place = if Cloud::from_url(url).is_some() {
+            BucketUrl::parse(url)?.to_string()
+        } else {
+            formwork_libpq::check_shared(url).map_err(|problem| match problem {
+                SharingError::NotUrl => SharedUrlError::NotUrl,
+                other => SharedUrlError::Postgres(other),
+            })?
+        };
+        Ok(Self { place, url: url.to_owned() })
     }
 
     /// Its servers and its name, which stay the same if the user or the parameters change.
@@ -37,11 +59,20 @@ impl fmt::Display for SharedDatabase {
 }
 
 impl Database {
-    /// The servers and the name of a PostgreSQL database, if its connection string has both.
+    /// The servers and the name of a PostgreSQL database, if its connection string has both; or the URL of a bucket.
     pub fn place(&self) -> Option<String> {
         match self {
             Self::Sqlite(_) => None,
             Self::Postgres(url) => formwork_libpq::place_of(url.expose()),
+            Self::Bucket(url) => Some(url.to_string()),
+        }
+    }
+
+    /// Its URL without any credential, the same on every machine; `None` for a file.
+    pub fn address(&self) -> Option<String> {
+        match self {
+            Self::Postgres(_) => Some(format!("postgres://{}", self.place().unwrap_or_default())),
+            Self::Sqlite(_) | Self::Bucket(_) => self.place(),
         }
     }
 }
@@ -90,11 +121,12 @@ impl ConfirmedDatabases {
             .map_err(|source| ConfigError::Io { action: "write", path, source })
     }
 
-    /// The database to connect to, if exactly this URL is confirmed. Another user or `sslmode` needs its own entry.
+    /// The database to connect to, if exactly this URL is confirmed. Another user, `sslmode` or endpoint needs its own entry.
     pub fn open(&self, database: &SharedDatabase) -> Option<Database> {
-        self.0
-            .iter()
-            .find(|url| **url == database.url)
-            .map(|url| Database::Postgres(Secret::new(url.clone())))
+        let url = self.0.iter().find(|url| **url == database.url)?;
+        Some(
+            BucketUrl::parse(url)
+                .map_or_else(|_| Database::Postgres(Secret::new(url.clone())), Database::Bucket),
+        )
     }
 }

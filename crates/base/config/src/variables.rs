@@ -53,7 +53,7 @@ variables! {
     DATA_DIR = "FORMWORK_DATA_DIR", default "`$XDG_DATA_HOME/formwork`, else `~/.local/share/formwork`", Public,
         "The data directory, which holds the database, the keys and the server's socket.";
     DATABASE_URL = "FORMWORK_DATABASE_URL", default "`formwork.db` in the data directory", Secret,
-        "The database that stores the state: a PostgreSQL connection string (`postgres://…` or `host=… dbname=…`, completed from the `PG*` variables), or the path of a SQLite file.";
+        "The database that stores the state: the URL of a [bucket](bucket.md), a PostgreSQL connection string (`postgres://…` or `host=… dbname=…`, completed from the `PG*` variables), or the path of a SQLite file.";
     INSTANCE_KEY = "FORMWORK_INSTANCE_KEY", default "the file `instance.key` in the data directory", Secret,
         "The instance key, as 64 hexadecimal digits. Overrides the file.";
     LISTEN = "FORMWORK_LISTEN", default "the Unix socket only", Public,
@@ -251,7 +251,12 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$FORMWORK_DATA_DIR/postgres.marker",
         mode: Some(0o600),
-        doc: "Shows that the directory was used with PostgreSQL, so that a missing `FORMWORK_DATABASE_URL` gives a warning.",
+        doc: "Shows that the directory was used with PostgreSQL or a bucket, so that a missing `FORMWORK_DATABASE_URL` gives a warning.",
+    },
+    FileEntry {
+        path: "$FORMWORK_DATA_DIR/buckets/",
+        mode: Some(0o700),
+        doc: "The highest entry that this machine has seen of each state in a bucket, so that a lost entry is noticed.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.lock",

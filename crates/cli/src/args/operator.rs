@@ -24,7 +24,7 @@ pub(crate) enum Admin {
         /// The backup, or `-` for standard input
         file: PathBuf,
     },
-    /// Restore a backup into an empty state database, in SQLite or PostgreSQL
+    /// Restore a backup into an empty state database, or an empty bucket
     Restore {
         /// The backup, or `-` for standard input
         file: PathBuf,
@@ -112,7 +112,7 @@ pub(crate) struct Configure {
     /// A PEM file of the certificate authorities to trust for this server, instead of the system's
     #[arg(long, value_name = "FILE")]
     pub(crate) ca_cert: Option<PathBuf>,
-    /// Let projects use the PostgreSQL database at exactly this URL, with your `PG*` variables and files
+    /// Let projects use the bucket or PostgreSQL database at exactly this URL, with your credentials
     #[arg(long, value_name = "URL", value_parser = secret, conflicts_with_all = ["base_url", "token", "ca_cert"])]
     pub(crate) database: Option<Secret<String>>,
     /// Ask for the server's address and the token

@@ -14,7 +14,7 @@ pub(crate) struct Init {
     /// Accept the installed versions of the plugins, and record them in `formwork.lock`
     #[arg(long)]
     pub(crate) upgrade: bool,
-    /// Only create an empty state in the database that `formwork.json` names
+    /// Only create an empty state in the bucket or database that `formwork.json` names
     #[arg(long, conflicts_with_all = ["include", "upgrade"])]
     pub(crate) create_state: bool,
     /// Only allow plans against the state that `formwork.json` names, although this machine has its stacks

@@ -36,7 +36,7 @@ pub(crate) fn print(notice: Notice<'_>) {
         }
         Notice::AgentsPaused(line) => format!("{SERVER}: {}", hint::with_profile(line)),
         Notice::SqliteAfterPostgres { ledger, marker } => format!(
-            "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
+            "warning: this data directory was used with PostgreSQL or a bucket, but `{}` is not set, so the ledger is `{}`. \
              Set the variable, or delete `{}` to use SQLite",
             name::DATABASE_URL,
             ledger.display(),

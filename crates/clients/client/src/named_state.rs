@@ -16,7 +16,7 @@ const QUOTES: [char; 3] = ['\'', '"', '`'];
 pub enum NamedState {
     /// A Formwork server.
     Server(NamedServer),
-    /// A PostgreSQL database.
+    /// A PostgreSQL database or a bucket.
     Database(SharedDatabase),
 }
 
@@ -44,11 +44,7 @@ impl NamedState {
     /// # Errors
     /// The problem, as the end of a sentence.
     pub(crate) fn database(url: &str) -> Result<Self, String> {
-        let database = SharedDatabase::parse(url).map_err(|problem| {
-            format!(
-                "{problem}. Passwords, certificates and other local settings belong in the `PG*` variables"
-            )
-        })?;
+        let database = SharedDatabase::parse(url).map_err(|problem| problem.to_string())?;
         if url.contains(QUOTES) {
             return Err("must have its quotes percent-encoded".to_owned());
         }

@@ -48,6 +48,11 @@ impl Tokens {
         })
     }
 
+    /// Accepts an admin token in this process alone, without a write. No other process can resume work that it starts.
+    pub fn accept_unregistered(&self, token: &Secret<String>) {
+        self.services.authenticator.accept_unregistered(token);
+    }
+
     /// Registers a data directory's token as an admin token, and revokes that directory's earlier one. Returns `None`,
     /// and normally writes nothing, if the token is already registered.
     ///

@@ -4,6 +4,7 @@
 //! identity provider's users or CI jobs. A data directory's token is the local admin credential.
 
 use crate::IdentityError::{self, InvalidToken};
+use crate::admin_token::ADMIN;
 use crate::attempts::Attempts;
 use crate::chain::{Credential, Limits, ORPHANED, Owner, Rejection, Standing};
 use crate::logins::{self, LoginRecord, Proof};
@@ -14,7 +15,7 @@ use crate::users::UserRecord;
 use crate::{Principal, Role, Via};
 use async_trait::async_trait;
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Secret, Timestamp};
+use formwork_model::{ActorId, Digest, InstanceKey, Json, ProjectId, Secret, Timestamp};
 use formwork_store_core::{Reader, Record as _, StoreError, StoredObject, UnreadableRecord};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -66,6 +67,8 @@ pub struct Authenticator {
     /// A configured key that replaces `own_login_key`, so that all processes of a deployment share one.
     given_login_key: OnceLock<Secret<Vec<u8>>>,
     accepts_passwords: AtomicBool,
+    /// The digest of an admin token that the store need not have.
+    unregistered_token: OnceLock<Digest>,
 }
 
 impl Authenticator {
@@ -79,6 +82,7 @@ impl Authenticator {
             own_login_key: Secret::new(key.signing_key(b"login").to_vec()),
             given_login_key: OnceLock::new(),
             accepts_passwords: AtomicBool::new(true),
+            unregistered_token: OnceLock::new(),
             key,
         }
     }
@@ -86,6 +90,11 @@ impl Authenticator {
     /// Checks logins with this key instead of the derived one. Only the first call has an effect.
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
         let _ = self.given_login_key.set(key);
+    }
+
+    /// Accepts an admin token in this process alone, and stores nothing. Only the first call has an effect.
+    pub fn accept_unregistered(&self, token: &Secret<String>) {
+        let _ = self.unregistered_token.set(self.token_digest(token));
     }
 
     /// The key for logins: the configured one, or else the derived one.
@@ -125,6 +134,8 @@ impl Authenticator {
             principal
         } else if let Some(token) = self.token_of(bearer).await? {
             self.principal_of(Credential::Token(token), now).await?
+        } else if self.unregistered_token.get() == Some(&self.token_digest(bearer)) {
+            principal(&ActorId::from(ADMIN), Role::Admin, Layer::Admin, Limits::default())
         } else {
             let key = self.directory.find_api_key(bearer).await?.ok_or(InvalidToken)?;
             self.principal_of(Credential::Key(key), now).await?

@@ -56,7 +56,7 @@ pub(crate) const DIALECT: Dialect =
     Dialect { text: "TEXT", clustered: " WITHOUT ROWID", serial: "INTEGER PRIMARY KEY" };
 
 /// How many prepared statements a connection keeps: more than there are in this crate.
-const STATEMENTS: usize = 128;
+const STATEMENTS: usize = 256;
 
 impl SqliteStore {
     /// Opens the store in a file, which is made (readable by its owner only) if it is not there. The directory must exist.
@@ -125,13 +125,13 @@ fn fault(doing: &'static str, error: impl std::error::Error + Send + Sync + 'sta
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+pub(crate) enum Role {
     Writer,
     Reader,
 }
 
-struct SqliteConnection {
-    connection: rusqlite::Connection,
+pub(crate) struct SqliteConnection {
+    pub(crate) connection: rusqlite::Connection,
     role: Role,
     clock: Arc<dyn Clock>,
     /// Whether a statement has failed since the last one that began or ended a transaction or a savepoint.
@@ -165,7 +165,20 @@ struct Locked;
 #[error("another process is using the store; stop it, and try again")]
 struct StillInUse;
 
+/// Has a connection prepare each statement only once.
+pub(crate) fn cache_statements(connection: &rusqlite::Connection) -> rusqlite::Result<()> {
+    connection.set_prepared_statement_cache_capacity(STATEMENTS);
+    // Without this guarantee, statements whose plan might gain by knowing the parameters are
+    // prepared again each time they are run.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).map(drop)
+}
+
 impl SqliteConnection {
+    /// Wraps an open connection, and leaves its checkpoints to SQLite.
+    pub(crate) fn new(connection: rusqlite::Connection, role: Role, clock: Arc<dyn Clock>) -> Self {
+        Self { connection, role, clock, spoiled: false, began: Instant::now(), checkpoints: None }
+    }
+
     fn open(path: &Path, role: Role, options: &SqliteOptions) -> StoreResult<Self> {
         let access = match role {
             Role::Writer => OpenFlags::SQLITE_OPEN_READ_WRITE,
@@ -175,10 +188,7 @@ impl SqliteConnection {
             let flags = access | OpenFlags::SQLITE_OPEN_NO_MUTEX;
             let connection = rusqlite::Connection::open_with_flags(path, flags)?;
             connection.busy_timeout(options.busy_timeout)?;
-            connection.set_prepared_statement_cache_capacity(STATEMENTS);
-            // Without this guarantee, statements whose plan might gain by knowing the parameters are
-            // prepared again each time they are run.
-            connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
+            cache_statements(&connection)?;
             match role {
                 Role::Writer => {
                     connection.pragma_update(None, "journal_mode", "wal")?;
@@ -197,14 +207,9 @@ impl SqliteConnection {
         };
         let (connection, checkpoints) =
             connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
-        Ok(Self {
-            connection,
-            role,
-            clock: options.clock.clone(),
-            spoiled: false,
-            began: Instant::now(),
-            checkpoints,
-        })
+        let mut opened = Self::new(connection, role, options.clock.clone());
+        opened.checkpoints = checkpoints;
+        Ok(opened)
     }
 
     /// Prepares a statement, binds its parameters and passes it to `run`. A fault marks the current unit as failed.

@@ -1,6 +1,6 @@
 //! `admin backup` and `admin verify`: writes a backup of the ledger, and checks one.
 
-use super::{counted, open, place, print};
+use super::{counted, place, print};
 use crate::context::context;
 use crate::error::OperatorError;
 use formwork_api::Time;
@@ -31,7 +31,7 @@ pub(super) fn backup(
         checked => checked.map(|()| false)?,
     };
     let failed = OperatorError::ledger(format!("back up {}", place(settings)));
-    let mut ledger = open(settings, Access::Read).map_err(&failed)?;
+    let mut ledger = stores::ledger(settings, Access::Read)?.map_err(&failed)?;
     let report = |summary: &BackupSummary, to: &str| {
         let key = key_note(settings, summary.header.key_id.as_deref());
         let is_unused =

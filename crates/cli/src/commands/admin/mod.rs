@@ -15,18 +15,18 @@ use crate::ui::say;
 use formwork_api::HttpMethod;
 use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::session::destination::Destination;
+use formwork_client::session::stores::blocking;
 use formwork_client::session::{DataLock, Holder, Need};
 use formwork_config::{Database, Environment, Settings, name};
 use formwork_engine::{Clock as _, SystemClock};
-use formwork_store::admin::{Access, AdminError, Ledger};
 
 pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, CommandError> {
     match command {
         Admin::Backup { file, as_is, force } => {
-            let settings = local_settings()?;
-            blocking(move || backup::backup(&settings, &file, as_is, force)).await?;
+            blocking(&local_settings()?, move |settings| backup::backup(settings, &file, as_is, force))
+                .await?;
         }
-        Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
+        Admin::Verify { file } => backup::verify(&file)?,
         Admin::Restore { file, key_file, revocations_from } => {
             let files: Vec<_> = key_file.iter().chain([&file]).cloned().collect();
             restore::run(global, file, key_file, revocations_from).await?;
@@ -36,12 +36,11 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
             }
         }
         Admin::RotateKey { new_key_file } => {
-            let settings = local_settings()?;
-            blocking(move || rotate::rotate(&settings, new_key_file.as_deref())).await?;
+            blocking(&local_settings()?, move |settings| rotate::rotate(settings, new_key_file.as_deref()))
+                .await?;
         }
         Admin::Prune(arguments) => {
-            let settings = local_settings()?;
-            blocking(move || prune::prune(&settings, &arguments)).await?;
+            blocking(&local_settings()?, move |settings| prune::prune(settings, &arguments)).await?;
         }
         Admin::PurgeSecretOutputs { dry_run } => {
             let session = Session::connect(global, Need::Write).await?;
@@ -71,18 +70,6 @@ async fn purge_secret_outputs(session: &Session, dry_run: bool) -> Result<Exit, 
     show(session, HttpMethod::Post, "/formations/purge-secret-outputs", &query, None).await
 }
 
-/// Runs ledger work on its own thread, because the blocking database client must not run on a runtime thread.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
-) -> Result<T, OperatorError> {
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    let worker = std::thread::spawn(move || drop(answer.send(work())));
-    answered.await.unwrap_or_else(|_| match worker.join() {
-        Err(panic) => std::panic::resume_unwind(panic),
-        Ok(()) => unreachable!("a worker that does not panic answers"),
-    })
-}
-
 /// The settings of this machine's ledger. Fails if a remote server is configured, since the user probably means that
 /// server's ledger.
 fn local_settings() -> Result<Settings, CommandError> {
@@ -95,19 +82,12 @@ fn local_settings() -> Result<Settings, CommandError> {
     }
 }
 
-/// Opens the configured ledger directly, without a server.
-fn open(settings: &Settings, access: Access) -> Result<Ledger, AdminError> {
-    match &settings.database {
-        Database::Sqlite(path) => Ledger::sqlite(path, access),
-        Database::Postgres(url) => Ledger::postgres(url.expose(), access),
-    }
-}
-
 /// The ledger's location for messages, without any password.
 fn place(settings: &Settings) -> String {
     match &settings.database {
         Database::Sqlite(path) => format!("`{}`", path.display()),
         Database::Postgres(_) => "the PostgreSQL database".to_owned(),
+        Database::Bucket(url) => format!("`{url}`"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! `admin prune`: deletes old history from the ledger.
 
-use super::{counted, open, place, print, try_lock};
+use super::{counted, place, print, try_lock};
 use crate::args::PruneHistory;
 use crate::context::context;
 use crate::error::OperatorError;
@@ -25,7 +25,7 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     }
     let run = |access, dry_run| {
         let prune = Prune { older_than_millis: older_than, audit, object_types: &object_types, dry_run };
-        open(settings, access)
+        stores::ledger(settings, access)?
             .and_then(|mut ledger| ledger.prune(prune, &PlatformDeletionRules))
             .map_err(&failed)
     };

@@ -3,7 +3,7 @@
 //! The backup may be out of date, so its automation is paused and its unfinished operations are not continued.
 
 use super::backup::{STDIO_PATH, format_summary};
-use super::{blocking, local_settings, lock, open, place, print};
+use super::{local_settings, lock, place, print};
 use crate::args::Global;
 use crate::context::context;
 use crate::error::{CommandError, OperatorError};
@@ -11,7 +11,7 @@ use crate::session::Session;
 use crate::ui::hint;
 use formwork_client::error::SessionError;
 use formwork_client::session::restored::{self, PausedWork};
-use formwork_client::session::{DataLock, Need, keys};
+use formwork_client::session::{DataLock, Need, keys, stores};
 use formwork_config::Settings;
 use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store::admin::{
@@ -33,10 +33,10 @@ pub(super) async fn run(
     key_file: Option<PathBuf>,
     later: Option<PathBuf>,
 ) -> Result<(), CommandError> {
-    let settings = local_settings()?;
-    let (done, data_lock) =
-        blocking(move || restore_into_empty_ledger(&settings, &file, key_file.as_deref(), later.as_deref()))
-            .await?;
+    let restore = move |settings: &Settings| {
+        restore_into_empty_ledger(settings, &file, key_file.as_deref(), later.as_deref())
+    };
+    let (done, data_lock) = stores::blocking(&local_settings()?, restore).await?;
     match &done.revocations {
         Some(revocations) => print(&format_revocations(revocations)),
         None => print(
@@ -160,7 +160,7 @@ fn restore_into_empty_ledger(
     let header = admin::verify(&file).map_err(&failed)?.header;
     file.rewind().map_err(unreadable)?;
     let later = later.map(read_later).transpose()?;
-    match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
+    match stores::ledger(settings, Access::Read)?.and_then(|mut ledger| ledger.require_empty()) {
         Ok(()) | Err(AdminError::NoLedger) => {}
         Err(error) => return Err(failed(error)),
     }
@@ -172,7 +172,7 @@ fn restore_into_empty_ledger(
         let path = settings.data_dir.instance_key();
         keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
     }
-    let restored = open(settings, Access::Write)
+    let restored = stores::ledger(settings, Access::Write)?
         .and_then(|mut ledger| ledger.restore(&file, later.as_ref()))
         .map_err(failed)?;
     print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));

@@ -3,7 +3,7 @@
 //! The new key is written to disk before the ledger uses it, and replaces the old key only afterwards. If the command
 //! is killed at any point, one of the two files holds the ledger's key, and the next start detects which.
 
-use super::{counted, lock, open, place, print};
+use super::{counted, lock, place, print};
 use crate::context::context;
 use crate::error::OperatorError;
 use crate::ui::say;
@@ -25,7 +25,8 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
     let failed = OperatorError::ledger(format!("rotate the key of {}", place(settings)));
     let _lock = lock(settings)?;
     stores::check_files(&context(), settings)?;
-    let record = open(settings, Access::Read).and_then(|mut ledger| ledger.instance()).map_err(&failed)?;
+    let record =
+        stores::ledger(settings, Access::Read)?.and_then(|mut ledger| ledger.instance()).map_err(&failed)?;
     let id =
         record.and_then(|record| record.key_id.parse().ok()).ok_or_else(|| failed(AdminError::NoLedger))?;
     let old = keys::of_store(settings, Some(id))?;
@@ -45,7 +46,8 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         keys::write(&retired, &old).map_err(OperatorError::file("write", &retired))?;
         keys::write(&pending, &new).map_err(OperatorError::file("write", &pending))?;
     }
-    let rotated = open(settings, Access::Write).and_then(|mut ledger| ledger.rotate_key(&old, &new));
+    let rotated =
+        stores::ledger(settings, Access::Write)?.and_then(|mut ledger| ledger.rotate_key(&old, &new));
     if in_file && matches!(rotated, Err(AdminError::Running(_) | AdminError::UsedKey)) {
         // After any other error the commit may have taken place, and the files must stay.
         drop((std::fs::remove_file(&pending), std::fs::remove_file(&retired)));

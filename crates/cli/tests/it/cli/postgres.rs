@@ -20,6 +20,16 @@ fn two() -> Option<[Home; 2]> {
     Some(homes)
 }
 
+/// A write would wait for the lock of another machine's transaction.
+#[test]
+fn a_new_machine_that_only_reads_registers_no_token() {
+    let Some([first, second]) = two() else { return };
+    assert_eq!(second.json(&["list-secrets"])["total"], 1);
+    assert_eq!(first.json(&["list-tokens"])["total"], 1);
+    second.run(&["create-secret", "--name", "t", "--value", "v"]).ok();
+    assert_eq!(first.json(&["list-tokens"])["total"], 2);
+}
+
 #[test]
 fn what_one_agent_makes_the_other_knows_and_changes() {
     let Some([first, second]) = two() else { return };

@@ -1,5 +1,6 @@
 //! The agent as a team's service: TLS, remote commands, metrics and traces.
 
+mod bucket_state;
 mod console_browser;
 mod distant_state;
 mod metrics;

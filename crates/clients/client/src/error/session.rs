@@ -61,6 +61,11 @@ pub enum SessionError {
     Incomplete(#[from] Incomplete),
     #[error("cannot open the store")]
     Store(#[from] StoreError),
+    #[error(
+        "a server cannot keep its state in a bucket: a bucket takes only a few writes a second, and a server would learn \
+         of a revoked credential too late"
+    )]
+    ServerOnBucket,
     #[error("cannot migrate the store to the format of this version")]
     Migration(#[source] Box<formwork_store::admin::AdminError>),
     #[error("cannot start")]
@@ -132,7 +137,7 @@ impl SessionError {
                 "to go on, start its server or repeat its command; to end it, run `formwork cancel {operation}`"
             )),
             Self::HeldElsewhere { .. } => {
-                Some("a killed command's lock expires within 15 seconds; to wait and go on, add `--lock-timeout 1m`".to_owned())
+                Some("a killed command's lock expires within 15 seconds, or 30 in a bucket; to wait and go on, add `--lock-timeout 1m`".to_owned())
             }
             Self::UnconfirmedRollback { operation } => Some(format!(
                 "to delete the objects, run `formwork cancel {operation} --yes`; to keep them, run `formwork cancel \
@@ -155,6 +160,11 @@ impl SessionError {
             Self::Busy { .. } => {
                 Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }
+            Self::ServerOnBucket => Some(
+                "run commands without a server, or move the state to PostgreSQL with `formwork admin backup` and \
+                 `formwork admin restore`"
+                    .to_owned(),
+            ),
             Self::Store(StoreError::Newer { .. }) => {
                 Some("use the newer `formwork` that wrote it, or another `FORMWORK_DATA_DIR`".to_owned())
             }

@@ -29,7 +29,7 @@ pub(super) fn describe(
         Database::Postgres(url) => {
             formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
         }
-        Database::Sqlite(_) => None,
+        Database::Sqlite(_) | Database::Bucket(_) => None,
     };
     for (name, value) in std::env::vars_os() {
         let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };

@@ -177,12 +177,7 @@ impl Destination {
         if let Self::Server { url, .. } = self {
             return Ok(Some(url.parse::<ServerUrl>()?.to_string()));
         }
-        Ok(match self.settings()?.database {
-            Database::Sqlite(_) => None,
-            database @ Database::Postgres(_) => {
-                Some(format!("postgres://{}", database.place().unwrap_or_default()))
-            }
-        })
+        Ok(self.settings()?.database.address())
     }
 }
 

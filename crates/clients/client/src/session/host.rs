@@ -12,15 +12,15 @@ use super::neighbours::{DirectoryNeighbours, StartTurn};
 use super::sandbox::ServerSandbox;
 use super::schema_source::InstalledSchemas;
 use super::sent_code::StoredCode;
-use super::{plugins, restored, stores, telemetry};
+use super::{admin_token, plugins, restored, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use crate::settings::proxies;
 use formwork_api::Client;
 use formwork_config::{ConfigError, Database, Environment, Risk, Settings, name};
 use formwork_control::{
-    Control, ControlOptions, CustomTypes, Home, InstalledModules, OutsideTypes, PublicUrl, Registration,
-    RegistrationContext, RelyingParty,
+    Control, ControlOptions, CustomTypes, InstalledModules, OutsideTypes, PublicUrl, RegistrationContext,
+    RelyingParty,
 };
 use formwork_core_model::provider_work::RUNNING_OPERATIONS;
 use formwork_core_model::{Catalog as _, ErrorCode, InstanceKey, OperationId, OwnerId, Secret};
@@ -38,6 +38,8 @@ use std::time::{Duration, Instant};
 
 /// The time that work in flight gets to finish when the process is asked to stop.
 const GRACE: Duration = Duration::from_secs(20);
+/// The duration of a lease in a bucket, where each killed writer holds up all renewals for ten seconds.
+const BUCKET_LEASE_MILLIS: u64 = 30_000;
 /// How often an agent checks for interrupted operations.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
 /// How often an exiting process checks whether its work has finished.
@@ -106,7 +108,7 @@ impl Host {
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
             return Self::in_memory(context, settings).await.map(Some);
         }
-        Self::serve(context, settings, Role::Command, None).await
+        Self::serve(context, settings, Role::Command, need, None).await
     }
 
     /// Starts serving the data directory as its agent or its console. Returns `None` if another process is in the way.
@@ -120,10 +122,15 @@ impl Host {
         role: Role,
     ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
         Box::pin(async move {
+            if role == Role::Server && matches!(settings.database, Database::Bucket(_)) {
+                return Err(SessionError::ServerOnBucket);
+            }
             if super::destination::names_database(context)? {
                 stores::check_override_has_state(settings).await?;
             }
-            let Some(host) = Self::serve(context, settings, role, listen).await? else { return Ok(None) };
+            let Some(host) = Self::serve(context, settings, role, Need::Write, listen).await? else {
+                return Ok(None);
+            };
             host.recover().await?;
             restored::announce(context, settings, &host.control).await?;
             Ok(Some(host))
@@ -138,7 +145,7 @@ impl Host {
         let store = stores::in_memory();
         let key = InstanceKey::generate();
         let (control, agents) = open_with(store, key, options(owner), types).await?;
-        let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
+        let token = admin_token::random();
         control.tokens.admin_token(&token, "nowhere").await?;
         let client = in_process(context, &control, &agents, token.clone());
         Ok(Self {
@@ -181,6 +188,7 @@ impl Host {
         context: &Context,
         settings: &Settings,
         role: Role,
+        need: Need,
         listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> Result<Option<Self>, SessionError> {
         context.observer.start_logging(settings.log);
@@ -219,7 +227,11 @@ impl Host {
         options.engine.is_server = role == Role::Server;
         options.engine.running_marks = Some(receipts.join(RUNNING_OPERATIONS));
         options.engine.copies = settings.data_dir.input_copies();
-        options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
+        let is_remote = !matches!(settings.database, Database::Sqlite(_));
+        options.engine.shares_store = is_remote;
+        if matches!(settings.database, Database::Bucket(_)) {
+            options.engine.lease_millis = BUCKET_LEASE_MILLIS;
+        }
         let neighbours =
             DirectoryNeighbours { directory: settings.data_dir.path().to_owned(), own: lock.holder.owner() };
         options.engine.neighbours = Some(Arc::new(neighbours));
@@ -231,7 +243,11 @@ impl Host {
             let installed = InstalledModules((context.built_in)(&settings.data_dir).modules);
             plugins.supply_code(StoredCode::without_server(&control, installed));
         }
-        let token = register_admin_token(context, &control, settings).await?;
+        let token = if is_remote && matches!(need, Need::Check | Need::Read) {
+            admin_token::for_reading(&control, settings).await?
+        } else {
+            admin_token::register(context, &control, settings).await?
+        };
         let socket = settings.data_dir.agent_socket();
         // A killed server leaves its socket behind, which other commands would take for a sign of life. A console that
         // starts now listens only after this turn.
@@ -601,44 +617,6 @@ fn options(owner: OwnerId) -> ControlOptions {
 fn now_millis() -> i64 {
     use formwork_engine::Clock as _;
     SystemClock.now().0
-}
-
-/// Registers the directory's admin token in the store, and returns it. A revoked token is replaced, so whoever has the
-/// directory is never locked out. The caller must hold the `StartTurn`, the lock for setting up the directory.
-async fn register_admin_token(
-    context: &Context,
-    control: &Control,
-    settings: &Settings,
-) -> Result<Secret<String>, SessionError> {
-    let directory = &settings.data_dir;
-    let id = directory.id()?;
-    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let path = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
-    let path = path.display().to_string();
-    // A PostgreSQL store can be shared by several data directories, which the host and the path tell apart.
-    let place = match settings.database {
-        Database::Sqlite(_) => "alone".to_owned(),
-        Database::Postgres(_) => format!("{host} {path}"),
-    };
-    let home = Home { id: id.text.clone(), is_new: id.is_new, place, host: Some(host), path: Some(path) };
-    let mut token = directory.admin_token()?;
-    // `None` if the token is already registered.
-    let mut registration = control.tokens.register(&token, &home).await?;
-    if registration == Some(Registration::Revoked) {
-        token = directory.renew_admin_token()?;
-        // A new directory takes over the record of an earlier one in the same place, whose token then stops working.
-        // `is_new: false` prevents that: this directory's own record is gone, so any such record is another one's.
-        registration = control.tokens.register(&token, &Home { is_new: false, ..home }).await?;
-        context.notify(Notice::AdminTokenRenewed(&directory.admin_token_file()));
-    }
-    if let Some(Registration::Accepted { replaced, .. }) = &registration {
-        for earlier in replaced {
-            context.notify(Notice::AdminTokenRevoked(earlier));
-        }
-    }
-    // Last, so that a crash before the registration leaves the directory as new as it was.
-    directory.save_id(&id)?;
-    Ok(token)
 }
 
 /// The client of identity providers, if the settings have a public URL.

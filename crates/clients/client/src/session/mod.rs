@@ -7,6 +7,7 @@
 //!
 //! - The *instance key* encrypts the secrets in a store.
 
+mod admin_token;
 mod agents;
 mod background;
 mod caller;

@@ -1,14 +1,15 @@
-//! Opens, checks and creates the store (the SQLite or PostgreSQL database of the state) that the settings name.
+//! Opens, checks and creates the store (the database or the bucket of the state) that the settings name.
 
 use super::left_behind::local_files;
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::{ProjectError, SessionError};
-use formwork_config::{Database, Settings};
+use formwork_config::{BucketUrl, Database, Environment, Settings};
 use formwork_control::Migration;
-use formwork_core_model::{InstanceKey, Secret};
+use formwork_core_model::InstanceKey;
 use formwork_store::admin::{Access, AdminError, Ledger};
 use formwork_store::{
-    MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store, StoreError,
+    Bucket, BucketOptions, BucketStore, Download, MemOptions, MemStore, PostgresOptions, PostgresStore,
+    SqliteOptions, SqliteStore, Store, StoreError,
 };
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -27,20 +28,61 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
         Err(SessionError::Store(StoreError::Unmigrated)) => {}
         opened => return opened,
     }
-    // The database client blocks, and must not run on a thread of the runtime.
-    let migrated = std::thread::scope(|scope| scope.spawn(|| migrate(settings)).join());
-    migrated.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+    blocking(settings, migrate).await?;
     open_migrated(context, settings).await
+}
+
+/// Runs work on a thread of its own, because the clients of PostgreSQL and of a bucket block.
+pub async fn blocking<T: Send + 'static>(
+    settings: &Settings,
+    work: impl FnOnce(&Settings) -> T + Send + 'static,
+) -> T {
+    let settings = settings.clone();
+    let (answer, answered) = tokio::sync::oneshot::channel();
+    let worker = std::thread::spawn(move || drop(answer.send(work(&settings))));
+    answered.await.unwrap_or_else(|_| match worker.join() {
+        Err(panic) => std::panic::resume_unwind(panic),
+        Ok(()) => unreachable!("a worker that does not panic answers"),
+    })
+}
+
+/// Opens the store directly, in whichever format it has. It blocks. The inner error is the database's.
+///
+/// # Errors
+/// It is in a bucket, and that or its instance key cannot be used.
+pub fn ledger(settings: &Settings, access: Access) -> Result<Result<Ledger, AdminError>, SessionError> {
+    Ok(match &settings.database {
+        Database::Sqlite(path) => Ledger::sqlite(path, access),
+        Database::Postgres(url) => Ledger::postgres(url.expose(), access),
+        Database::Bucket(url) => {
+            let bucket = load_bucket(settings, url, access == Access::Write)?;
+            bucket.map(|bucket| Ledger::bucket(bucket, access)).ok_or(AdminError::NoLedger)
+        }
+    })
+}
+
+/// Loads a bucket with its instance key. Unless the caller `may_create` a state, it returns `None` if there is none, and
+/// creates no key.
+fn load_bucket(
+    settings: &Settings,
+    url: &BucketUrl,
+    may_create: bool,
+) -> Result<Option<Bucket>, SessionError> {
+    let options =
+        BucketOptions::new(url.clone(), Environment::from_process(), settings.data_dir.seen_entries());
+    let download = Download::fetch(options)?;
+    if download.key_id().is_none() && !may_create {
+        return Ok(None);
+    }
+    settings.data_dir.prepare()?;
+    let key = super::keys::of_store(settings, download.key_id())?;
+    Ok(Some(download.decrypt(key)?).filter(|bucket| may_create || bucket.has_tables()))
 }
 
 /// Migrates the store. Without its instance key, nothing is changed.
 fn migrate(settings: &Settings) -> Result<(), SessionError> {
     let failed = |error: AdminError| SessionError::Migration(Box::new(error));
-    let ledger = match &settings.database {
-        Database::Sqlite(path) => Ledger::sqlite(path, Access::Write),
-        Database::Postgres(url) => Ledger::postgres(url.expose(), Access::Write),
-    };
-    let mut ledger = ledger.map_err(failed)?;
+    let mut ledger = ledger(settings, Access::Write)?.map_err(failed)?;
     let named = ledger.instance().map_err(failed)?.map(|record| record.key_id.parse());
     let named = named.transpose().map_err(|_| failed(AdminError::OtherKey))?;
     let key = super::keys::of_store(settings, named)?;
@@ -48,26 +90,41 @@ fn migrate(settings: &Settings) -> Result<(), SessionError> {
 }
 
 async fn open_migrated(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
+    // A data directory has a parent if it is for a project's database, whose state is never created implicitly.
+    let store = connect(context, settings, settings.data_dir.parent().is_none()).await?;
+    if !matches!(settings.database, Database::Sqlite(_)) {
+        // A failure is ignored: the marker only enables a warning.
+        drop(File::options().append(true).create(true).mode(0o600).open(settings.data_dir.postgres_marker()));
+    }
+    Ok(store)
+}
+
+/// Opens the store. One that is not a file must have a state, unless the caller `may_create` it.
+async fn connect(
+    context: &Context,
+    settings: &Settings,
+    may_create: bool,
+) -> Result<Arc<dyn Store>, SessionError> {
+    let no_state =
+        |settings: &Settings| SessionError::from(ProjectError::NoState(local_files(&settings.data_dir)));
     Ok(match &settings.database {
         Database::Sqlite(path) => {
             check_files(context, settings)?;
             Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
         }
         Database::Postgres(url) => {
-            // A data directory has a parent if it is for a project's database, whose state is never created implicitly.
-            if settings.data_dir.parent().is_some() && !has_state(url).await? {
-                return Err(ProjectError::NoState(local_files(&settings.data_dir)).into());
+            if !may_create && !exists(settings).await? {
+                return Err(no_state(settings));
             }
-            let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
-            // A failure is ignored: the marker only enables a warning.
-            drop(
-                File::options()
-                    .append(true)
-                    .create(true)
-                    .mode(0o600)
-                    .open(settings.data_dir.postgres_marker()),
-            );
-            Arc::new(store)
+            Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
+        }
+        Database::Bucket(url) => {
+            let url = url.clone();
+            let open = move |settings: &Settings| -> Result<_, SessionError> {
+                let bucket = load_bucket(settings, &url, may_create)?.ok_or_else(|| no_state(settings))?;
+                Ok(BucketStore::open(bucket)?)
+            };
+            Arc::new(blocking(settings, open).await?)
         }
     })
 }
@@ -78,7 +135,7 @@ async fn open_migrated(context: &Context, settings: &Settings) -> Result<Arc<dyn
 /// It has none, or cannot be read.
 pub(super) async fn check_override_has_state(settings: &Settings) -> Result<(), SessionError> {
     // `open` checks the project's own database.
-    if settings.data_dir.parent().is_some() || exists(&settings.database).await? {
+    if settings.data_dir.parent().is_some() || exists(settings).await? {
         return Ok(());
     }
     Err(ProjectError::EmptyOverride { place: place(&settings.database) }.into())
@@ -88,36 +145,27 @@ pub(super) async fn check_override_has_state(settings: &Settings) -> Result<(), 
 pub fn place(database: &Database) -> String {
     match database {
         Database::Sqlite(path) => format!("the file `{}`", path.display()),
-        Database::Postgres(_) => {
-            format!("the database `postgres://{}`", database.place().unwrap_or_default())
+        Database::Postgres(_) | Database::Bucket(_) => {
+            format!("the database `{}`", database.address().unwrap_or_default())
         }
     }
 }
 
-/// Whether a database has a state already. Nothing is created.
-async fn exists(database: &Database) -> Result<bool, SessionError> {
-    match database {
-        Database::Sqlite(path) => Ok(path.metadata().is_ok_and(|file| file.len() > 0)),
-        Database::Postgres(url) => has_state(url).await,
+/// Whether a database has a state already. Nothing is written there.
+async fn exists(settings: &Settings) -> Result<bool, SessionError> {
+    if let Database::Sqlite(path) = &settings.database {
+        return Ok(path.metadata().is_ok_and(|file| file.len() > 0));
     }
-}
-
-/// Whether a database has Formwork's tables and the record of a key. Nothing is written.
-async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
-    let url = url.clone();
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    // The database client blocks, and must not run on a thread of the runtime.
-    let reader = std::thread::spawn(move || {
-        drop(
-            answer
-                .send(Ledger::postgres(url.expose(), Access::Read).and_then(|mut ledger| ledger.instance())),
-        );
-    });
-    let record = answered.await.unwrap_or_else(|_| match reader.join() {
-        Err(panic) => std::panic::resume_unwind(panic),
-        Ok(()) => unreachable!("a reader that does not panic answers"),
-    });
-    Ok(record.map_err(|error| SessionError::ProjectDatabase(Box::new(error)))?.is_some())
+    let read =
+        |settings: &Settings| Ok(ledger(settings, Access::Read)?.and_then(|mut ledger| ledger.instance()));
+    match blocking(settings, read).await {
+        Ok(Ok(key_record)) => Ok(key_record.is_some()),
+        Ok(Err(AdminError::NoLedger)) => Ok(false),
+        Ok(Err(error)) => Err(SessionError::ProjectDatabase(Box::new(error))),
+        // Only a bucket with a state asks for a certain key.
+        Err(SessionError::KeyLost { .. } | SessionError::WrongKey { .. }) => Ok(true),
+        Err(error) => Err(error),
+    }
 }
 
 /// Creates an empty state, with its instance key. Returns `false` if there is one already.
@@ -126,18 +174,11 @@ async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
 /// The database or the data directory cannot be used.
 pub fn create<'a>(context: &'a Context, settings: &'a Settings) -> BoxFuture<'a, Result<bool, SessionError>> {
     Box::pin(async move {
-        if exists(&settings.database).await? {
+        if exists(settings).await? {
             return Ok(false);
         }
-        let store: Arc<dyn Store> = match &settings.database {
-            Database::Postgres(url) => {
-                Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
-            }
-            Database::Sqlite(_) => {
-                settings.data_dir.prepare()?;
-                open(context, settings).await?
-            }
-        };
+        settings.data_dir.prepare()?;
+        let store = connect(context, settings, true).await?;
         super::Host::initialise(context, settings, store).await.map(|()| true)
     })
 }

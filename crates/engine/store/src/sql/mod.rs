@@ -1,4 +1,4 @@
-//! The code that the SQLite and PostgreSQL stores share: the queries, the schema and the group commit.
+//! The code that all stores in SQL share: the queries, the schema and the group commit.
 //!
 //! The SQL here is what both understand. Parameters are `$1`, `$2`, … and stand in that order: to
 //! SQLite such a parameter is a name, numbered by its first appearance.
@@ -23,7 +23,7 @@ pub(crate) use worker::{Connection, Control, LONG_LOCK_MILLIS};
 
 use crate::{InstanceRecord, StoreError};
 use encryption::Cipher;
-use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
+use formwork_core_model::{InstanceKey, Timestamp, Unreadable, is_storable, read_stored};
 use formwork_store_core::Record as _;
 use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use serde::{Serialize, de::DeserializeOwned};
@@ -133,6 +133,9 @@ pub(crate) trait SqlTx {
     fn lease_expiry(&self) -> &'static str {
         "expires_at"
     }
+
+    /// Says that this transaction makes a key the store's. Only a database that is encrypted as a whole needs to know.
+    fn change_key(&mut self, _key: &InstanceKey) {}
 
     /// Implements [`rehearse`](formwork_store_core::backend::LeaseTables::rehearse).
     fn rehearse(&mut self, _steps: &mut dyn FnMut(&mut dyn SqlTx)) {}

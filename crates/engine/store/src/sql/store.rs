@@ -11,8 +11,8 @@ use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{oneshot, watch};
 
-/// A store in a SQL database: [`SqliteStore`](crate::SqliteStore) or
-/// [`PostgresStore`](crate::PostgresStore).
+/// A store in a SQL database: [`SqliteStore`](crate::SqliteStore), [`PostgresStore`](crate::PostgresStore) or
+/// [`BucketStore`](crate::BucketStore).
 ///
 /// Dropping it waits until what was handed to it is done.
 pub struct SqlStore<Database> {

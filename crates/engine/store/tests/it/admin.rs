@@ -128,7 +128,7 @@ fn contents(path: &Path) -> BTreeMap<String, Vec<Vec<Value>>> {
 }
 
 #[test]
-fn every_table_survives_a_trip_through_postgresql() {
+fn every_table_survives_a_trip_through_postgresql_and_a_bucket() {
     let place = Place::new();
     let _running = place.filled("first");
     let mut bytes = place.backup("first");
@@ -139,6 +139,10 @@ fn every_table_survives_a_trip_through_postgresql() {
         open(Access::Write).restore(bytes.as_slice(), None).unwrap();
         assert!(matches!(open(Access::Write).restore(bytes.as_slice(), None), Err(AdminError::NotEmpty(_))));
         bytes = backup(open(Access::Read));
+    }
+    if let Some(machine) = crate::bucket::Machine::first() {
+        machine.ledger(Access::Write).restore(bytes.as_slice(), None).unwrap();
+        bytes = backup(machine.ledger(Access::Read));
     }
     assert_eq!(
         place.ledger("second").restore(bytes.as_slice(), None).unwrap().unfinished,

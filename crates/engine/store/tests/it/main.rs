@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one program.
 
 mod admin;
+mod bucket;
 mod distant;
 mod encryption;
 mod mem;

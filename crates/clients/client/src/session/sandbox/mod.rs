@@ -53,7 +53,7 @@ impl ServerSandbox {
             Database::Postgres(url) => {
                 formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
             }
-            Database::Sqlite(_) => None,
+            Database::Sqlite(_) | Database::Bucket(_) => None,
         };
         let kernel = Kernel::detect().map(|kernel| kernel.limited_to(wanted.landlock_limit));
         let active = match choose(wanted.mode, kernel)? {

@@ -110,11 +110,17 @@ impl Ledger {
         if access == Access::Read && !path.exists() {
             return Err(AdminError::NoLedger);
         }
-        Ok(Self {
-            connection: crate::sqlite::connect_one(path, access == Access::Write)?,
-            dialect: crate::sqlite::DIALECT,
-            has_meta: "SELECT COUNT(*) FROM sqlite_master WHERE name = 'meta'",
-        })
+        Ok(Self::over_sqlite(crate::sqlite::connect_one(path, access == Access::Write)?))
+    }
+
+    /// The ledger in a bucket.
+    pub fn bucket(bucket: crate::Bucket, access: Access) -> Self {
+        Self::over_sqlite(bucket.connect_one(access == Access::Write))
+    }
+
+    fn over_sqlite(connection: Box<dyn Connection>) -> Self {
+        let has_meta = "SELECT COUNT(*) FROM sqlite_master WHERE name = 'meta'";
+        Self { connection, dialect: crate::sqlite::DIALECT, has_meta }
     }
 
     /// The ledger in a PostgreSQL database.

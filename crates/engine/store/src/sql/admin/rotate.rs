@@ -58,6 +58,7 @@ impl Ledger {
                 "UPDATE objects SET doc = $1, version = version + 1, updated_at = $2 WHERE id = $3",
                 params![&encode("object", InstanceRecord::ID, &record)?, now, InstanceRecord::ID],
             )?;
+            tables.tx.change_key(new);
             tables.audit_admin("RotateKey", json!({ "old_key_id": old.id(), "new_key_id": new.id() }))?;
             Ok(count)
         })

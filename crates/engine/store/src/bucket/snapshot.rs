@@ -1,0 +1,60 @@
+//! Writes snapshots, and removes what they replace.
+
+use super::error::BucketResult;
+use super::log::Log;
+use super::object::{Content, Kind, Name, SNAPSHOTS};
+use super::service::{RUNTIME, Service, all};
+use super::{copy, inputs};
+use formwork_core_model::InstanceKey;
+use futures_util::future::try_join;
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// After how many entries a running writer takes a snapshot.
+pub(super) const WHILE_RUNNING: u64 = 128;
+/// After how many entries a writer takes one when it ends.
+pub(super) const AT_THE_END: u64 = 16;
+
+/// The copy after one entry.
+pub(super) struct Snapshot {
+    service: Arc<Service>,
+    key: InstanceKey,
+    number: u64,
+    content: Content,
+    /// The names of the inputs that it refers to.
+    inputs: HashSet<String>,
+}
+
+impl Snapshot {
+    pub(super) fn take(log: &mut Log) -> BucketResult<Self> {
+        log.snapshot = log.last;
+        Ok(Self {
+            service: log.service.clone(),
+            key: log.key.clone(),
+            number: log.last,
+            content: Content { kind: Kind::Snapshot, hash: log.hash, body: copy::image(&mut log.copy)? },
+            inputs: inputs::referenced(&log.copy)?,
+        })
+    }
+
+    /// Uploads it, prunes the entries that it replaces, and deletes the older snapshots and the unused inputs.
+    ///
+    /// No entry is deleted, or a suspended writer could create it again and take that for a commit. The older snapshots
+    /// go last, so after a kill the oldest one still says where pruning has to start.
+    pub(super) fn upload(self) -> BucketResult<()> {
+        let Self { service, key, number, content, inputs } = self;
+        let snapshot = content.encrypt(&key, Name::Snapshot(number))?;
+        let pruned = Content::mark(Kind::Pruned, content.hash);
+        RUNTIME.block_on(async {
+            service.put_stored(snapshot).await?;
+            let (mut older, unused) =
+                try_join(service.numbers(SNAPSHOTS, None), inputs::unused(&service, number, &inputs)).await?;
+            older.retain(|other| *other < number);
+            let first = older.iter().copied().min().unwrap_or(1);
+            let prune = async |entry| service.put_stored(pruned.encrypt(&key, Name::Entry(entry))?).await;
+            all((first..=number).map(prune)).await?;
+            let older = older.into_iter().map(|other| Name::Snapshot(other).to_string());
+            all(older.chain(unused).map(|name| service.delete(name))).await.map(drop)
+        })
+    }
+}
