@@ -207,6 +207,20 @@ async fn a_value_that_appears_in_an_omitted_property_is_drift() {
     assert_eq!(world.sync().await.changed, 0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_value_that_stops_an_apply_is_reported_even_if_its_parts_are_empty() {
+    for value in [json!({ "approval": false }), json!([""]), json!(r#"{"days": 0}"#)] {
+        let world = world().await;
+        world.apply(forma(json!({}))).await.unwrap();
+        set(&world, "readers", value.clone());
+        assert_eq!(world.apply(forma(json!({}))).await.unwrap_err().code, ErrorCode::Drifted, "{value}");
+        let report =
+            world.control.drift_reports.stack(&world.admin, Some(&world.project), "site").await.unwrap();
+        assert!(report.has_drifted(), "{value}");
+        assert_eq!(world.sync().await.changed, 1, "{value}");
+    }
+}
+
 /// A forma with a box, and the reader `carol` that names it.
 fn with_reader(properties: Json) -> Json {
     let mut forma = forma(properties);

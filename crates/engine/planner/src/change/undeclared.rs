@@ -8,6 +8,7 @@ use super::changed_secrets::changed_inner_secrets;
 use super::declared::{elements, is_digest, members_named, without_ignored};
 use super::ignored::IgnoredChanges;
 use super::ignored::co_owned::without_foreign;
+use super::omitted::appeared;
 use super::rule::is_private;
 use super::shared::{OwnObjects, Subject, may_be_shared};
 use formwork_core_model::group::{RESOURCES, inner_path, type_in};
@@ -147,6 +148,16 @@ fn own_differences(
         let within = property.within.as_deref().unwrap_or(&NestedKey::plain().within);
         if let Some([was, is]) = values_of(name, [&before, &after]) {
             comparison.add(Path::of([&**name]), within, [&sent[&**name], &was, &is]);
+        }
+    }
+    // A value that a plan would remove is drift even if its parts are empty, as in `{"approval": false}`.
+    for name in appeared(rules.schema, object, &after.clone().into()) {
+        let path = Path::of([&**name]);
+        if let Some([was, is]) = values_of(name, [&before, &after])
+            && was != is
+            && comparison.found.iter().all(|change| !path.contains(&change.path))
+        {
+            comparison.found.push(UndeclaredChange { path, was, is });
         }
     }
     comparison.found
