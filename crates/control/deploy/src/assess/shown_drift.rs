@@ -13,8 +13,8 @@ use crate::observe::drift_check::undeclared_by_row;
 use crate::observe::pasted::{SecretSources, has_ignored_text, has_new_text};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Observation, OperationKind, Path, Row, Segment, Step,
-    Unabsorbed,
+    Action, Amend, Amendment, DriftedProperty, Observation, OperationKind, Path, Plan, Row, RowId, Segment,
+    Step, StepId, Unabsorbed,
 };
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
@@ -94,15 +94,16 @@ impl Assessor {
             }
             conceal_change(&prepared.stack_secrets.index, change);
         }
+        let positions = positions_by_step(&prepared.plan, &changes);
         for patch in missing_in(prepared).into_values().chain(kept_in(prepared)) {
-            if let Some(change) = changes.iter_mut().rfind(|change| shows(change, patch.step)) {
+            if let Some(change) = positions.get(&patch.step.id).and_then(|at| changes.get_mut(*at)) {
                 patch.add_edits(&mut change.drift, &prepared.rows);
                 if let Some(drift) = &mut change.drift {
                     prepared.stack_secrets.index.mask_amendments(drift);
                 }
             }
         }
-        self.add_undeclared(prepared, &mut changes).await?;
+        self.add_undeclared(prepared, &positions, &mut changes).await?;
         Ok(changes)
     }
 
@@ -110,24 +111,26 @@ impl Assessor {
     async fn add_undeclared(
         &self,
         prepared: &PreparedPlan,
+        positions: &BTreeMap<StepId, usize>,
         changes: &mut [PlanChange],
     ) -> Result<(), ControlError> {
         let PreparedPlan { plan, rows, observed, .. } = prepared;
         let undeclared = undeclared_by_row(&self.services, &plan.project, rows, observed).await?;
+        if undeclared.is_empty() {
+            return Ok(());
+        }
+        let declaring = declaring_steps(plan);
+        let referred: BTreeSet<&RowId> = rows.iter().flat_map(|row| &row.references).collect();
         for row in rows {
             let (Some(found), Some(Observation::Present { properties, .. })) =
                 (undeclared.get(&row.id), observed.get(&row.id))
             else {
                 continue;
             };
-            let declaring = plan.steps.iter().filter(|step| {
-                step.row.existing() == Some(&row.id)
-                    && matches!(step.action, Action::NoOp | Action::Record | Action::Update | Action::Replace)
-            });
-            // A record of settings may come before the step that has the properties.
-            let Some(step) = declaring.min_by_key(|step| step.after.is_none()) else { continue };
-            let Some(change) = changes.iter_mut().rfind(|change| shows(change, step)) else { continue };
-            add_edits(&mut change.drift, edits(&self.services, step, row, properties, found, rows));
+            let Some(step) = declaring.get(&row.id) else { continue };
+            let Some(change) = positions.get(&step.id).and_then(|at| changes.get_mut(*at)) else { continue };
+            let is_referred_to = referred.contains(&row.id);
+            add_edits(&mut change.drift, edits(&self.services, step, row, properties, found, is_referred_to));
             if let Some(drift) = &mut change.drift {
                 prepared.stack_secrets.index.mask_amendments(drift);
             }
@@ -136,14 +139,39 @@ impl Assessor {
     }
 }
 
-/// Whether a change stands for a step. One that does nothing names no step.
-fn shows(change: &PlanChange, step: &Step) -> bool {
-    if step.action.has_effect() {
-        return change.details.steps.contains(&step.id);
+/// The position of the last change that stands for each step. A change that does nothing names no step.
+fn positions_by_step(plan: &Plan, changes: &[PlanChange]) -> BTreeMap<StepId, usize> {
+    let mut by_step = BTreeMap::new();
+    let mut by_resource = BTreeMap::new();
+    for (position, change) in changes.iter().enumerate() {
+        by_step.extend(change.details.steps.iter().map(|step| (*step, position)));
+        by_resource.insert((&change.stack, &change.resource_type, change.logical_id.as_str()), position);
     }
-    change.logical_id == step.label.as_str()
-        && change.resource_type == step.type_name
-        && change.stack == step.stack
+    let position = |step: &Step| {
+        if step.action.has_effect() {
+            by_step.get(&step.id).copied()
+        } else {
+            by_resource.get(&(&step.stack, &step.type_name, step.label.as_str())).copied()
+        }
+    };
+    plan.steps.iter().filter_map(|step| Some((step.id, position(step)?))).collect()
+}
+
+/// The step that has the declaration of each row that stays.
+fn declaring_steps(plan: &Plan) -> BTreeMap<&RowId, &Step> {
+    let mut declaring: BTreeMap<&RowId, &Step> = BTreeMap::new();
+    for step in &plan.steps {
+        if let Some(row) = step.row.existing()
+            && matches!(step.action, Action::NoOp | Action::Record | Action::Update | Action::Replace)
+        {
+            let first = declaring.entry(row).or_insert(step);
+            // A record of settings may come before the step that has the properties.
+            if first.after.is_none() && step.after.is_some() {
+                *first = step;
+            }
+        }
+    }
+    declaring
 }
 
 /// The rows whose objects may have had a secret pasted into them, whether or not the plan overwrites it.

@@ -70,14 +70,15 @@ pub(super) fn is_deleted_by(step: &Step, change: &UndeclaredChange) -> bool {
             .any(|object| object.moved_from.unwrap_or(object.address) == address && object.action.deletes())
 }
 
-/// The edits that would give a step's declaration the live values of these changes. `rows` are those of its plan.
+/// The edits that would give a step's declaration the live values of these changes. `is_referred_to` is whether another row of
+/// its plan refers to this one.
 pub(crate) fn edits(
     services: &Services,
     step: &Step,
     row: &Row,
     live: &Stored,
     changes: &[UndeclaredChange],
-    rows: &[Row],
+    is_referred_to: bool,
 ) -> Vec<DriftedProperty> {
     let Some(object) = &row.current else { return Vec::new() };
     let changes = unignored(services, step, live, changes);
@@ -85,7 +86,6 @@ pub(crate) fn edits(
         return Vec::new();
     }
     let source = step.after.as_ref().map_or_else(|| object.sent.masked(), Planned::masked);
-    let is_referred_to = rows.iter().any(|other| other.references.contains(&row.id));
     let edit = |change: &UndeclaredChange| {
         let path = &change.path;
         if let Some((address, _)) = inner_path(path).filter(|_| services.catalog.is_group(&object.type_name))
