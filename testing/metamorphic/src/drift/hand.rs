@@ -112,6 +112,48 @@ pub(super) fn appeared(
     keys.into_iter()
 }
 
+/// The changed values that a declaration leaves to the service, as paths with dots: defaults, and create-only ones. They are
+/// drift, but no plan reverts them.
+pub(super) fn left_to_service(
+    declared: &Json,
+    was: &Map<String, Json>,
+    is: &Map<String, Json>,
+) -> Vec<&'static str> {
+    let size = if declared.get("settings").is_some() { "settings.size" } else { "settings" };
+    let has_changed = |path: &&str| {
+        let [was, is] = [was, is].map(|properties| service_value(properties, path));
+        path.split('.').fold(declared, |value, key| &value[key]).is_null() && was != is
+    };
+    ["tier", "zone", size].into_iter().filter(has_changed).collect()
+}
+
+/// The value at a path that is [left to the service](left_to_service). Of the settings, that is only their size.
+pub(super) fn service_value<'p>(properties: &'p Map<String, Json>, path: &str) -> Option<&'p Json> {
+    let value = match property(path) {
+        "settings" => properties.get("settings")?.get("size")?,
+        name => properties.get(name)?,
+    };
+    (!value.is_null() && value != "" && value != 0).then_some(value)
+}
+
+/// Gives an object's properties the value that is [left to the service](left_to_service) in some `earlier` ones.
+pub(super) fn copy_service_value(
+    earlier: &Map<String, Json>,
+    path: &str,
+    properties: &mut Map<String, Json>,
+) {
+    let value = service_value(earlier, path).cloned().unwrap_or_default();
+    match property(path) {
+        "settings" => properties.entry("settings").or_insert(Json::Null)["size"] = value,
+        name => _ = properties.insert(name.to_owned(), value),
+    }
+}
+
+/// The property that a path with dots lies in.
+pub(super) fn property(path: &str) -> &str {
+    path.split_once('.').map_or(path, |(name, _)| name)
+}
+
 /// Takes back the values that have appeared in an object whose responses only repeat its requests. The fake cloud's types have
 /// a settle time, so no read follows such a response, and its omitted properties are watched only after a later apply.
 pub(super) fn leave_unwatched(

@@ -1,6 +1,7 @@
 //! Random changes behind our back: each is seen, none is invented, and absorbing them leaves nothing to do.
 //!
-//! What must be seen is worked out from the cloud's own record, by [`hand::meaning`].
+//! What must be seen is worked out from the cloud's own record, by [`hand::meaning`]. A value that the source leaves to the
+//! service is drift too, but it stops no apply, and outlasts a forced one.
 
 mod hand;
 mod text;
@@ -40,6 +41,8 @@ pub struct Tally {
     pub absorbed: usize,
     /// Those that were rightly not.
     pub refused: usize,
+    /// Those that a forced apply rightly left alone.
+    pub outlasted: usize,
     /// How often all was absorbed, and the plan had nothing to do.
     pub settled: usize,
 }
@@ -56,8 +59,8 @@ pub fn drift_sequence(stage: &Stage, seed: u64, tally: &mut Tally) -> Result<(),
     let site = Site { directory: &world.directory.path().to_string_lossy(), canary: "canary" };
     let text = text::personal(&mut chance, &pkl::text(&declaration, site, Shuffle::Everything(seed)));
     let module = ModuleSource::file(&file).map_err(Violation::stuck)?;
-    let (forma, applied) = Default::default();
-    let mut sequence = Sequence { stage, world, declaration, chance, file, module, forma, applied, tally };
+    let (forma, baseline) = Default::default();
+    let mut sequence = Sequence { stage, world, declaration, chance, file, module, forma, baseline, tally };
     sequence.save(&text)?;
     sequence.apply(false)?;
     (0..ROUNDS).try_for_each(|_| sequence.round()).map_err(|Violation { law, how }| {
@@ -75,15 +78,16 @@ struct Sequence<'s> {
     module: ModuleSource,
     /// What the file declares now.
     forma: Arc<Forma>,
-    /// What the cloud had after the last apply.
-    applied: IndexMap<NativeId, Object>,
+    /// What the cloud had after the last apply, with the earlier values in place of the drift that it left alone.
+    baseline: IndexMap<NativeId, Object>,
     tally: &'s mut Tally,
 }
 
 impl Sequence<'_> {
     fn round(&mut self) -> Result<(), Violation> {
         self.meddle()?;
-        let expected = self.expected()?;
+        let (reverted, left) = self.expected()?;
+        let expected = &reverted | &left;
         if self.chance.happens(400) {
             check_equal("a sync sees every change and no other", &expected, &self.synchronized()?)?;
         }
@@ -92,13 +96,21 @@ impl Sequence<'_> {
             return Ok(());
         }
         self.tally.seen += expected.len();
-        self.check_apply_is_rejected()?;
-        if self.chance.happens(800) && self.absorb(&expected)?.is_empty() {
-            self.settle()?;
+        if reverted.is_empty() {
+            self.apply_without_effect("a value that is left to the service stops no apply, and stays")?;
+            check_equal("drift outlasts an apply that leaves it alone", &expected, &self.drift()?)?;
         } else {
-            self.apply(true)?;
+            self.check_apply_is_rejected()?;
         }
-        check_equal("an apply leaves no drift", &Changes::new(), &self.drift()?)
+        if self.chance.happens(800) && self.absorb(&expected)?.is_empty() {
+            self.apply_without_effect("absorbing then applying changes nothing")?;
+            self.tally.settled += 1;
+            return check_equal("what is absorbed and applied is no drift", &Changes::new(), &self.drift()?);
+        }
+        self.apply(true)?;
+        let (_, left) = self.expected()?;
+        self.tally.outlasted += left.len();
+        check_equal("a forced apply leaves only the drift that is left to the service", &left, &self.drift()?)
     }
 
     fn objects(&mut self) -> Result<IndexMap<NativeId, Object>, Violation> {
@@ -119,15 +131,8 @@ impl Sequence<'_> {
             while self.chance.happens(if type_name == SERVICE { 750 } else { 250 }) {
                 hand::change(&mut self.chance, &type_name, &mut properties);
             }
-            let resource =
-                forma["Resources"].as_array().into_iter().flatten().find(|found| found["Label"] == label);
-            if let (Some(resource), Some(applied)) = (resource, self.applied.get(&id)) {
-                hand::leave_unwatched(
-                    &type_name,
-                    &resource["Properties"],
-                    &applied.properties,
-                    &mut properties,
-                );
+            if let (Some(declared), Some(applied)) = (declared_in(&forma, &label), self.baseline.get(&id)) {
+                hand::leave_unwatched(&type_name, declared, &applied.properties, &mut properties);
             }
             hand::respell(&mut self.chance, &mut properties);
             self.world.cloud.rewrite(&id, |there| *there = properties).map_err(Violation::stuck)?;
@@ -144,24 +149,20 @@ impl Sequence<'_> {
         needed.into_iter().all(|key| key.label() != label)
     }
 
-    fn expected(&mut self) -> Result<Changes, Violation> {
+    /// The changes that a plan would revert, and those that it would leave alone.
+    fn expected(&mut self) -> Result<(Changes, Changes), Violation> {
         let now = self.objects()?;
         let forma = wire::masked(&self.forma);
         let mut changes = Changes::new();
-        for (id, was) in &self.applied {
+        let mut left = Changes::new();
+        for (id, was) in &self.baseline {
             let label = was.label.clone().unwrap_or_default();
             let Some(is) = now.get(id) else {
                 changes.insert((label, None));
                 continue;
             };
-            let resource = forma["Resources"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .find(|resource| resource["Label"] == label);
-            for (key, declared) in
-                resource.and_then(|resource| resource["Properties"].as_object()).into_iter().flatten()
-            {
+            let Some(properties) = declared_in(&forma, &label) else { continue };
+            for (key, declared) in properties.as_object().into_iter().flatten() {
                 let [was, is] = [was, is].map(|object| {
                     hand::meaning(key, object.properties.get(key).unwrap_or(&Json::Null), declared)
                 });
@@ -169,12 +170,17 @@ impl Sequence<'_> {
                     changes.insert((label.clone(), Some(key.clone())));
                 }
             }
-            let is_omitted =
-                |key: &&str| resource.is_some_and(|found| found["Properties"].get(*key).is_none());
+            let is_omitted = |key: &&str| properties.get(*key).is_none();
             let appeared = hand::appeared(&is.type_name, &was.properties, &is.properties).filter(is_omitted);
             changes.extend(appeared.map(|key| (label.clone(), Some(key.to_owned()))));
+            for path in hand::left_to_service(properties, &was.properties, &is.properties) {
+                // A change of a property stands for all that is in it.
+                if !changes.contains(&(label.clone(), Some(hand::property(path).to_owned()))) {
+                    left.insert((label.clone(), Some(path.to_owned())));
+                }
+            }
         }
-        Ok(changes)
+        Ok((changes, left))
     }
 
     fn drift(&self) -> Result<Changes, Violation> {
@@ -202,6 +208,7 @@ impl Sequence<'_> {
 
     fn apply(&mut self, force: bool) -> Result<(), Violation> {
         const LAW: &str = "what is absorbed or forced can be applied";
+        let before = self.objects()?;
         let Life { runtime, control, principal } = self.world.alive()?;
         let begun = runtime.block_on(control.formae.apply(
             principal,
@@ -215,7 +222,31 @@ impl Sequence<'_> {
         {
             return Err(Violation::new(LAW, why));
         }
-        self.applied = self.objects()?;
+        self.move_baseline(&before)
+    }
+
+    /// Moves the baseline to the result of an apply, except for the changed values that the apply must leave alone. `before` is
+    /// what it has found.
+    fn move_baseline(&mut self, before: &IndexMap<NativeId, Object>) -> Result<(), Violation> {
+        let forma = wire::masked(&self.forma);
+        let mut after = self.objects()?;
+        for (id, object) in &mut after {
+            let (Some(was), Some(found)) = (self.baseline.get(id), before.get(id)) else { continue };
+            let label = object.label.clone().unwrap_or_default();
+            let Some(declared) = declared_in(&forma, &label) else { continue };
+            for path in hand::left_to_service(declared, &was.properties, &found.properties) {
+                let [old, new] = [found, &*object].map(|state| hand::service_value(&state.properties, path));
+                // The source has absorbed the removal of a value, or the plan removes the settings that hold a size.
+                let name = hand::property(path);
+                let is_removed = !found.properties.contains_key(name)
+                    || name == "settings" && !object.properties.contains_key(name);
+                if !is_removed {
+                    check_equal("no apply resets a value that is left to the service", &old, &new)?;
+                    hand::copy_service_value(&was.properties, path, &mut object.properties);
+                }
+            }
+        }
+        self.baseline = after;
         Ok(())
     }
 
@@ -274,21 +305,26 @@ impl Sequence<'_> {
         declared.is_some_and(|value| value.as_plain().is_none())
     }
 
-    /// Applies a forma that says all that there is.
-    fn settle(&mut self) -> Result<(), Violation> {
+    /// Applies a forma that asks for no change of an object.
+    fn apply_without_effect(&mut self, law: &'static str) -> Result<(), Violation> {
         let plan = self.world.plan(&self.forma)?.plan;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
         let effects: Vec<_> = effects.map(|step| (&step.label, &step.action, &step.cause)).collect();
-        check_equal("absorbing then planning is a no-op", &Vec::new(), &effects)?;
+        check_equal(law, &Vec::new(), &effects)?;
         let before = self.objects()?;
         self.apply(false)?;
-        self.tally.settled += 1;
-        check_equal("applying what was absorbed changes nothing", &before, &self.applied)
+        check_equal(law, &before, &self.objects()?)
     }
 }
 
 fn check_equal<T: PartialEq + Debug>(law: &'static str, expected: &T, found: &T) -> Result<(), Violation> {
     if expected == found { Ok(()) } else { Err(Violation::new(law, format!("{found:?}, not {expected:?}"))) }
+}
+
+/// The properties that a forma declares under a label.
+fn declared_in<'f>(forma: &'f Json, label: &str) -> Option<&'f Json> {
+    let resource = forma["Resources"].as_array()?.iter().find(|resource| resource["Label"] == label)?;
+    Some(&resource["Properties"])
 }
 
 fn changes_of(drift: &ResourceDrift) -> Changes {

@@ -1,6 +1,6 @@
 //! Source as a person might have written it, and what of it an edit must leave alone.
 
-use super::Changes;
+use super::{Changes, hand};
 use formwork_sim::Chance;
 
 /// A generated forma with comments, some collections over several lines, and either kind of line end.
@@ -41,10 +41,10 @@ pub(super) fn apart_from(text: &str, changes: &Changes) -> String {
             let block = line.trim().strip_suffix(" {");
             property = property_of(line).or(block).unwrap_or_default();
         }
-        if [None, Some(property.to_owned())]
-            .into_iter()
-            .all(|changed| !changes.contains(&(label.to_owned(), changed)))
-        {
+        let is_changed = changes.iter().any(|(changed, path)| {
+            changed == label && path.as_deref().is_none_or(|path| hand::property(path) == property)
+        });
+        if !is_changed {
             rest.push_str(line);
         }
         if line.starts_with('}') || line.starts_with("  the") {

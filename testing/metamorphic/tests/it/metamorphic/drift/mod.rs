@@ -3,7 +3,7 @@
 use super::{ENOUGH, life, number};
 use formwork_metamorphic::{Stage, Tally, drift_sequence};
 
-/// Among so many sequences, some drift is settled.
+/// Among so many sequences, some drift is settled, and some outlasts a forced apply.
 const MANY: u64 = 10;
 
 #[test]
@@ -18,5 +18,5 @@ fn all_drift_is_seen_none_is_invented_and_absorbing_leaves_nothing_to_do() {
     let broken: Vec<String> = (first..first + count).filter_map(broken).take(ENOUGH).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
     println!("{count} sequences: {tally:?}");
-    assert!(count < MANY || tally.settled > 0, "nothing was tried");
+    assert!(count < MANY || tally.settled > 0 && tally.outlasted > 0, "nothing was tried");
 }
