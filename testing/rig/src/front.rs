@@ -92,9 +92,11 @@ fn relay(
     };
     let send = || -> io::Result<Vec<u8>> {
         let mut server = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port))?;
-        server.write_all(&request)?;
+        // A server may refuse a request before it has read the body, and then resets the connection after its response.
+        let sent = server.write_all(&request);
         let mut response = Vec::new();
-        server.read_to_end(&mut response).map(|_| response)
+        let read = server.read_to_end(&mut response);
+        if response.is_empty() { sent.and(read).map(|_| response) } else { Ok(response) }
     };
     let response = match fault {
         Fault::None => send()?,

@@ -192,9 +192,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
 fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     let mut builder = match need(command) {
         Need::Nothing => tokio::runtime::Builder::new_current_thread(),
-        Need::Check | Need::Read | Need::Console | Need::Follow | Need::Cancel | Need::Write => {
-            tokio::runtime::Builder::new_multi_thread()
-        }
+        _ => tokio::runtime::Builder::new_multi_thread(),
     };
     builder.enable_all().build().map_err(CommandError::Runtime)
 }
@@ -250,14 +248,11 @@ fn need(command: &Command) -> Need {
             | Static::GetUser(_)
             | Static::ListAuditEntries(_),
         ) => Need::Read,
-        // A saved plan is encrypted with the instance key, which is created with the store.
-        Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() || arguments.submit => {
-            Need::Write
-        }
+        Command::Static(Static::Apply(arguments)) if arguments.submit => Need::Write,
+        Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() => Need::SavePlan,
+        Command::Static(Static::Destroy(arguments)) if arguments.plan_out.is_some() => Need::SavePlan,
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
-        Command::Static(Static::Destroy(arguments)) if arguments.simulate && arguments.plan_out.is_none() => {
-            Need::Read
-        }
+        Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Rollback(arguments)) if arguments.approval.simulate => Need::Read,
         Command::Static(Static::Rotate(arguments)) if arguments.approval.simulate => Need::Read,

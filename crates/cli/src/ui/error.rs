@@ -213,6 +213,7 @@ pub(crate) fn print_details_in(details: &[Detail], severity: Severity, map: &Sou
 }
 
 fn print_causes(error: &(dyn Error + 'static)) {
+    let error = formwork_store::Obstacle::behind(error).map_or(error, |obstacle| obstacle);
     say(format_args!("{}: {}", "error".style(Styles::new().error), text::lines(&error.to_string())));
     let mut cause = error.source();
     while let Some(error) = cause {

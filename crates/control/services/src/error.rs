@@ -6,7 +6,7 @@ use formwork_identity::IdentityError;
 use formwork_oidc::OidcError;
 use formwork_platform::PlatformError;
 use formwork_store_core::{
-    AuditRecord, DomainError, DomainFailure, StoreError, Unavailable, UnreadableRecord,
+    AuditRecord, DomainError, DomainFailure, Obstacle, StoreError, Unavailable, UnreadableRecord,
 };
 
 /// The member of an error's `meta` that holds its OAuth code (RFC 6749 §5.2).
@@ -131,13 +131,22 @@ impl ControlError {
         Self::validation(format!("'{label}' can't adopt the object: {why}."))
     }
 
-    /// An internal error with its cause, or a request to retry if the cause is an unavailable database.
+    /// An internal error with its cause, unless the store is unavailable or has said what is in its way.
     fn internal(message: &str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
-        let error = if Unavailable::caused(&source) {
-            let message = "The database that stores the state is unavailable. Try again later; a change that was \
-                 requested may still take effect.";
+        let unavailable = |message: &str| {
             Self::new(ErrorCode::StateUnavailable, message)
                 .with_meta(serde_json::json!({ "unavailable": "database" }))
+        };
+        match Obstacle::behind(&source) {
+            Some(Obstacle { message, is_denied: true }) => return Self::new(ErrorCode::Forbidden, message),
+            Some(Obstacle { message, .. }) => return unavailable(message),
+            None => {}
+        }
+        let error = if Unavailable::caused(&source) {
+            unavailable(
+                "The database that stores the state is unavailable. Try again later; a change that was requested may \
+                 still take effect.",
+            )
         } else {
             Self::new(ErrorCode::InternalError, message)
         };

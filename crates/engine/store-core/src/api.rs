@@ -80,6 +80,12 @@ pub trait Store: Send + Sync + 'static {
         job: DomainJob,
     ) -> Result<Json, DomainFailure>;
 
+    /// Runs a job like [`domain`](Self::domain), and keeps nothing that it wrote. In a bucket it needs only read access.
+    ///
+    /// # Errors
+    /// [`DomainFailure`]: the job's own error, or a fault of the store.
+    async fn dry_run(&self, job: DomainJob) -> Result<Json, DomainFailure>;
+
     /// Saves a plan so that it can be shown and applied by its hash. It is kept for 30 days, or until 1000 newer
     /// plans exist. Saving it again resets its age.
     ///

@@ -96,6 +96,29 @@ impl Unavailable {
     }
 }
 
+/// The cause of a [`StoreError::Fault`] in words that any caller may see, and that need no other cause beside them.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Obstacle {
+    /// What failed, and the remedy if there is one.
+    pub message: String,
+    /// Whether the process's credentials for the store were refused.
+    pub is_denied: bool,
+}
+
+impl Obstacle {
+    /// A writer has given up waiting for another one.
+    pub fn locked() -> Self {
+        let message = "another process holds the lock of the database; try again when it has finished";
+        Self { message: message.to_owned(), is_denied: false }
+    }
+
+    /// The one among the causes of an error, if there is one.
+    pub fn behind<'e>(error: &'e (dyn std::error::Error + 'static)) -> Option<&'e Self> {
+        std::iter::successors(Some(error), |&error| error.source()).find_map(|error| error.downcast_ref())
+    }
+}
+
 /// A row of another stack that refers to a row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Referrer {

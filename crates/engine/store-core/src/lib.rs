@@ -47,7 +47,7 @@ pub use clock::{Clock, ManualClock, SystemClock};
 pub use conversion::{Concealment, Conversion, PastRecord, StoredFacts};
 pub use deletion_rules::{DeletionRules, InUse, KeptByHistory, PrunableType};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
-pub use error::{DomainError, DomainFailure, Referrer, StoreError, Unavailable};
+pub use error::{DomainError, DomainFailure, Obstacle, Referrer, StoreError, Unavailable};
 pub use history::{FoundEntry, HistoryEntry, HistoryKey};
 pub use input_files::{FileVersions, StoredFile};
 pub use instance::InstanceRecord;

@@ -7,7 +7,7 @@ use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{
     Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
 };
-use crate::{Clock, StoreError, SystemClock};
+use crate::{Clock, Obstacle, StoreError, SystemClock};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::StoreResult;
 use rusqlite::config::DbConfig;
@@ -155,11 +155,6 @@ impl Drop for SqliteConnection {
 #[error("the transaction was rolled back by an earlier error")]
 struct NoTransaction;
 
-/// Why a writer has given up waiting.
-#[derive(Debug, thiserror::Error)]
-#[error("another process holds the lock of the database")]
-struct Locked;
-
 /// Why the log could not be emptied.
 #[derive(Debug, thiserror::Error)]
 #[error("another process is using the store; stop it, and try again")]
@@ -298,8 +293,10 @@ impl SqlTx for SqliteConnection {
 impl Connection for SqliteConnection {
     fn control(&mut self, control: Control) -> StoreResult<()> {
         let (statement, doing) = match (control, self.role) {
-            (Control::Begin, Role::Writer) => ("BEGIN IMMEDIATE", "beginning a transaction"),
-            (Control::Begin, Role::Reader) | (Control::BeginSnapshot, _) => {
+            (Control::Begin | Control::BeginDryRun, Role::Writer) => {
+                ("BEGIN IMMEDIATE", "beginning a transaction")
+            }
+            (Control::Begin | Control::BeginDryRun, Role::Reader) | (Control::BeginSnapshot, _) => {
                 ("BEGIN", "beginning a transaction")
             }
             (Control::Settle, _) => return Ok(()),
@@ -312,11 +309,11 @@ impl Connection for SqliteConnection {
         self.spoiled = false;
         self.connection.prepare_cached(statement).and_then(|mut statement| statement.raw_execute()).map_err(
             |error| match error.sqlite_error_code() {
-                Some(rusqlite::ErrorCode::DatabaseBusy) => fault(doing, Locked),
+                Some(rusqlite::ErrorCode::DatabaseBusy) => fault(doing, Obstacle::locked()),
                 _ => fault(doing, error),
             },
         )?;
-        if control == Control::Begin {
+        if matches!(control, Control::Begin | Control::BeginDryRun) {
             self.began = Instant::now();
         }
         if let (Control::Commit, Some(checkpoints)) = (control, &mut self.checkpoints) {

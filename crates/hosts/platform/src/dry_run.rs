@@ -97,18 +97,16 @@ impl Platform {
         script: impl FnOnce(&mut DryRun<'_>) -> Result<T, DomainFailure> + Send + 'static,
     ) -> Result<T, DomainFailure> {
         let key = self.key.clone();
-        // The job always fails, to force the rollback, so the script's result comes back through a channel.
+        // A job can return only JSON, so the script's result comes back through a channel.
         let (sender, receiver) = mpsc::channel();
         let job = move |tx: &mut dyn DomainTx| {
             let tx = WatchedTx { inner: tx, key_holder: None };
             let mut dry_run = DryRun { tx, key: &key, project: &project, actor: &actor };
             // The receiver is gone only if the caller has stopped waiting.
             let _ = sender.send(script(&mut dry_run));
-            // The store keeps nothing of a job that fails.
-            let code = ErrorCode::Unknown.as_str().to_owned();
-            Err::<Json, _>(DomainError::Refused { code, message: "a rehearsal".to_owned(), meta: None })
+            Ok(Json::Null)
         };
-        let ended = self.store.domain(None, None, Box::new(job)).await;
+        let ended = self.store.dry_run(Box::new(job)).await;
         match receiver.try_recv() {
             Ok(result) => result,
             // The store failed before the script ran.

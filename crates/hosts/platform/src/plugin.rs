@@ -203,7 +203,7 @@ impl ResourcePlugin for Platform {
             }
             Ok(json!(blockers))
         });
-        let answer = self.store.domain(None, None, job).await;
+        let answer = self.store.dry_run(job).await;
         let answer = answer.map_err(|failure| unexpected(JobFailure::from_failure(failure, None)))?;
         Vec::deserialize(answer).map_err(|error| nonsense(&error))
     }

@@ -11,7 +11,6 @@ use formwork_client::error::SessionError;
 use formwork_client::session::{keys, stores};
 use formwork_config::{Database, Settings, name};
 use formwork_core_model::InstanceKey;
-use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, AdminError};
 use std::path::Path;
 
@@ -46,8 +45,8 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         keys::write(&retired, &old).map_err(OperatorError::file("write", &retired))?;
         keys::write(&pending, &new).map_err(OperatorError::file("write", &pending))?;
     }
-    let rotated =
-        stores::ledger(settings, Access::Write)?.and_then(|mut ledger| ledger.rotate_key(&old, &new));
+    let mut ledger = stores::ledger(settings, Access::Write)?.map_err(&failed)?;
+    let rotated = ledger.rotate_key(&old, &new);
     if in_file && matches!(rotated, Err(AdminError::Running(_) | AdminError::UsedKey)) {
         // After any other error the commit may have taken place, and the files must stay.
         drop((std::fs::remove_file(&pending), std::fs::remove_file(&retired)));
@@ -66,13 +65,12 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
             "The new key is in `{current}`.\nEarlier backups need the old key, now in `{retired}`; move it off this machine."
         )
     };
-    // Free pages still hold values encrypted with the old key.
-    if let Database::Sqlite(path) = &settings.database
-        && let Err(error) = SqliteStore::vacuum(path)
+    // A file's free pages and a bucket's earlier objects still hold values encrypted with the old key.
+    if !matches!(settings.database, Database::Postgres(_))
+        && let Err(error) = ledger.erase_remains()
     {
-        say(format_args!(
-            "warning: {error}; its free space may still hold values encrypted with the old key"
-        ));
+        let error = formwork_http::with_causes(&error);
+        say(format_args!("warning: the store may still hold values encrypted with the old key: {error}"));
     }
     print(&format!(
         "Replaced the instance key {id} with {}, and encrypted {} for it.\n{next}\n\

@@ -65,7 +65,9 @@ fn a_team_shares_an_encrypted_state_in_two_steps() {
     says(&job, "output text", 0, "CanaryChange");
     front.take_requests();
     fs::write(home.path().join("site/out/main.txt"), "by hand").expect("written");
-    says(&home, "plan --force --out saved.plan", 0, "1 to update");
+    says(&home, "plan --force", 0, "1 to update");
+    says(&job, "plan --env new --out saved.plan", 0, "to create");
+    says(&job, "plan notes.yaml --stack n -p env=x", 0, "1 to create");
     let (requests, _) = front.take_requests();
     assert!(requests.iter().all(|line| line.starts_with("GET")), "{requests:#?}");
 
@@ -74,6 +76,7 @@ fn a_team_shares_an_encrypted_state_in_two_steps() {
         format!("FORMWORK_INSTANCE_KEY={} plan", "ab".repeat(32)),
         "AWS_SECRET_ACCESS_KEY=wrong plan".to_owned(),
         format!("FORMWORK_DATABASE_URL={} plan", url.replace("//state", "//absent")),
+        format!("FORMWORK_DATABASE_URL={} plan", url.replace("/site", "/stie")),
         "server start".to_owned(),
     ];
     let shown = errors.map(|line| format!("$ {line}\n{}", run(&job, &line).shown())).concat();

@@ -97,7 +97,7 @@ impl Host {
         if need == Need::Console && open_console(settings)?.is_some() {
             return Ok(None);
         }
-        if matches!(need, Need::Write | Need::Follow) {
+        if need.may_write() || need == Need::Follow {
             super::locked_plugins::require_locked(context, &settings.data_dir)?;
         }
         if !need.is_optional() {
@@ -105,7 +105,7 @@ impl Host {
         }
         // A command that writes nothing does not create a data directory: an empty store in memory serves it.
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
-        if need == Need::Nothing || (need != Need::Write && nothing_stored) {
+        if need == Need::Nothing || (!need.may_write() && nothing_stored) {
             return Self::in_memory(context, settings).await.map(Some);
         }
         Self::serve(context, settings, Role::Command, need, None).await
@@ -243,7 +243,7 @@ impl Host {
             let installed = InstalledModules((context.built_in)(&settings.data_dir).modules);
             plugins.supply_code(StoredCode::without_server(&control, installed));
         }
-        let token = if is_remote && matches!(need, Need::Check | Need::Read) {
+        let token = if is_remote && matches!(need, Need::Check | Need::Read | Need::SavePlan) {
             admin_token::for_reading(&control, settings).await?
         } else {
             admin_token::register(context, &control, settings).await?

@@ -88,7 +88,7 @@ impl LocalServer {
 
     /// This process, if it is the server and its command changes something.
     pub(super) fn writing_host(&self) -> Option<&Host> {
-        if self.need == Need::Write { self.host() } else { None }
+        if self.need.may_write() { self.host() } else { None }
     }
 
     /// A client of the current server: this process if it is the server already, else the agent, else this process

@@ -15,11 +15,19 @@ pub enum Need {
     Follow,
     /// Write access that resumes only the operations which the command has canceled, and only after it has.
     Cancel,
+    /// Write access, though the command only saves a plan in a file. That is encrypted with the instance key, so a missing
+    /// store is created; in one that exists, it needs no write.
+    SavePlan,
     /// Write access.
     Write,
 }
 
 impl Need {
+    /// Whether the command may create the store, and settle interrupted operations.
+    pub(super) fn may_write(self) -> bool {
+        matches!(self, Self::SavePlan | Self::Write)
+    }
+
     /// Whether the command still runs if its project's state is out of reach.
     pub(super) fn is_optional(self) -> bool {
         matches!(self, Self::Nothing | Self::Check)

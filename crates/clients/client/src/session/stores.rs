@@ -90,13 +90,26 @@ fn migrate(settings: &Settings) -> Result<(), SessionError> {
 }
 
 async fn open_migrated(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
-    // A data directory has a parent if it is for a project's database, whose state is never created implicitly.
-    let store = connect(context, settings, settings.data_dir.parent().is_none()).await?;
+    let store = connect(context, settings, is_created_on_use(settings)).await?;
     if !matches!(settings.database, Database::Sqlite(_)) {
         // A failure is ignored: the marker only enables a warning.
         drop(File::options().append(true).create(true).mode(0o600).open(settings.data_dir.postgres_marker()));
     }
     Ok(store)
+}
+
+/// Whether opening a store without a state creates one. That is never so for a project's database, whose data directory has
+/// a parent, or for a bucket, where any mistyped prefix exists.
+fn is_created_on_use(settings: &Settings) -> bool {
+    settings.data_dir.parent().is_none() && !matches!(settings.database, Database::Bucket(_))
+}
+
+/// The error for a store that has no state.
+fn no_state(settings: &Settings) -> SessionError {
+    match settings.data_dir.parent() {
+        Some(_) => ProjectError::NoState(local_files(&settings.data_dir)).into(),
+        None => ProjectError::EmptyOverride { place: place(&settings.database) }.into(),
+    }
 }
 
 /// Opens the store. One that is not a file must have a state, unless the caller `may_create` it.
@@ -105,8 +118,6 @@ async fn connect(
     settings: &Settings,
     may_create: bool,
 ) -> Result<Arc<dyn Store>, SessionError> {
-    let no_state =
-        |settings: &Settings| SessionError::from(ProjectError::NoState(local_files(&settings.data_dir)));
     Ok(match &settings.database {
         Database::Sqlite(path) => {
             check_files(context, settings)?;
@@ -134,11 +145,10 @@ async fn connect(
 /// # Errors
 /// It has none, or cannot be read.
 pub(super) async fn check_override_has_state(settings: &Settings) -> Result<(), SessionError> {
-    // `open` checks the project's own database.
-    if settings.data_dir.parent().is_some() || exists(settings).await? {
-        return Ok(());
+    if is_created_on_use(settings) && !exists(settings).await? {
+        return Err(no_state(settings));
     }
-    Err(ProjectError::EmptyOverride { place: place(&settings.database) }.into())
+    Ok(())
 }
 
 /// A database as a message names it, without any credential.

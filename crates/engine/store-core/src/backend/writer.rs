@@ -9,6 +9,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use formwork_core_model::{ClientToken, Fence, InstanceKey, Json, OperationId, OwnerId, StackId, Timestamp};
+use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -19,16 +20,27 @@ pub struct Write {
     pub doing: &'static str,
     /// The stacks whose leases the transaction relies on.
     pub stacks: Vec<StackId>,
+    /// Whether its job always fails, so that it is rolled back.
+    pub is_dry_run: bool,
 }
 
 impl Write {
     fn new(doing: &'static str) -> Self {
-        Self { doing, stacks: Vec::new() }
+        Self { doing, stacks: Vec::new(), is_dry_run: false }
     }
 
     /// A write that relies on the leases of a guard.
     fn under(doing: &'static str, guard: &LeaseGuard) -> Self {
-        Self { doing, stacks: guard.fences.iter().map(|(stack, _)| stack.clone()).collect() }
+        Self { stacks: guard.fences.iter().map(|(stack, _)| stack.clone()).collect(), ..Self::new(doing) }
+    }
+}
+
+/// The answer of a dry run. It leaves its transaction as an error, which rolls that back.
+struct Undone(Result<Json, DomainFailure>);
+
+impl From<StoreError> for Undone {
+    fn from(error: StoreError) -> Self {
+        Self(Err(error.into()))
     }
 }
 
@@ -74,7 +86,7 @@ impl<B: Backend> Store for B {
 
     async fn begin(&self, begin: Begin) -> Result<Begun, StoreError> {
         let stacks = begin.operation.stacks.clone();
-        let write = Write { doing: "starting an operation", stacks };
+        let write = Write { stacks, ..Write::new("starting an operation") };
         self.write(write, move |tables| rules::begin(tables, begin)).await
     }
 
@@ -119,8 +131,17 @@ impl<B: Backend> Store for B {
         job: DomainJob,
     ) -> Result<Json, DomainFailure> {
         let stacks = fence.iter().map(|(stack, _)| stack.clone()).collect();
-        let write = Write { doing: "changing objects", stacks };
+        let write = Write { stacks, ..Write::new("changing objects") };
         self.write(write, move |tables| rules::domain(tables, fence, token, job)).await
+    }
+
+    async fn dry_run(&self, job: DomainJob) -> Result<Json, DomainFailure> {
+        let write = Write { is_dry_run: true, ..Write::new("trying changes of objects") };
+        let undone = move |tables: &mut dyn Tables| {
+            Err::<Infallible, _>(Undone(rules::domain(tables, None, None, job)))
+        };
+        let Err(Undone(answer)) = self.write(write, undone).await;
+        answer
     }
 
     async fn save_plan(&self, plan: SavedPlan) -> Result<(), StoreError> {

@@ -55,6 +55,7 @@ impl Keys {
 pub(super) struct Profile {
     pub(super) name: String,
     pub(super) region: Option<String>,
+    pub(super) endpoint: Option<String>,
     environment: Environment,
     keys: Mutex<Option<Keys>>,
 }
@@ -93,10 +94,10 @@ impl Profile {
                 ));
             }
         };
-        let region = setting("region");
         Ok(Some(Self {
             name: name.to_owned(),
-            region,
+            region: setting("region"),
+            endpoint: setting("endpoint_url"),
             environment: environment.clone(),
             keys: Mutex::new(keys),
         }))

@@ -108,7 +108,7 @@ impl BucketConnection {
         log.key = key;
         log.advance(&entry);
         let is_idle = self.upload.as_ref().is_none_or(JoinHandle::is_finished);
-        if kind == Kind::Image || is_idle && log.last >= log.snapshot + snapshot::WHILE_RUNNING {
+        if is_idle && log.last >= log.snapshot + snapshot::WHILE_RUNNING {
             self.start_snapshot(&mut log);
         }
         Ok(())
@@ -119,10 +119,12 @@ impl BucketConnection {
     fn roll_back(&mut self) -> StoreResult<()> {
         let rolled_back = self.sqlite.control(Control::RollBack);
         self.new_key = None;
-        if let Some(_turn) = self.turn.take() {
+        if self.role == Role::Writer {
             let mut log = self.shared.log.lock();
             log.is_writing = false;
-            log.fence().map_err(|error| self.shared.fault(error))?;
+            if let Some(_turn) = self.turn.take() {
+                log.fence().map_err(|error| self.shared.fault(error))?;
+            }
         }
         rolled_back
     }
@@ -131,7 +133,7 @@ impl BucketConnection {
         warn_of(self.finish_snapshot());
         let snapshot = Snapshot::take(log);
         let thread = thread::Builder::new().name("store-snapshot".to_owned());
-        match thread.spawn(|| snapshot?.upload()) {
+        match thread.spawn(|| snapshot?.upload(snapshot::KEPT)) {
             Ok(upload) => self.upload = Some(upload),
             Err(error) => warn_of(Err(self.shared.fault(error.into()))),
         }
@@ -233,6 +235,11 @@ impl Connection for BucketConnection {
                 .take_turn()
                 .map_err(|error| self.shared.fault(error))
                 .and_then(|()| self.sqlite.control(control)),
+            Control::BeginDryRun => {
+                self.shared.refresh().map_err(|error| self.shared.fault(error))?;
+                self.shared.log.lock().is_writing = true;
+                self.sqlite.control(control)
+            }
             Control::Begin | Control::BeginSnapshot => {
                 self.shared.refresh().map_err(|error| self.shared.fault(error))?;
                 return self.sqlite.control(control);
@@ -263,8 +270,8 @@ impl Connection for BucketConnection {
     }
 
     fn erase_remains(&mut self) -> StoreResult<()> {
-        let shared = self.shared.clone();
-        self.start_snapshot(&mut shared.log.lock());
-        self.finish_snapshot()
+        warn_of(self.finish_snapshot());
+        let snapshot = Snapshot::take(&mut self.shared.log.lock());
+        snapshot.and_then(|snapshot| snapshot.upload(0)).map_err(|error| self.shared.fault(error))
     }
 }

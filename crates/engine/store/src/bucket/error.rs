@@ -1,7 +1,7 @@
 //! The failures of a bucket.
 
 use super::object::Name;
-use crate::{StoreError, Unavailable};
+use crate::{Obstacle, StoreError, Unavailable};
 use formwork_config::BucketUrl;
 use formwork_secret::OpenError;
 use object_store::RetryError;
@@ -59,9 +59,17 @@ pub(super) enum BucketError {
         file.display()
     )]
     Truncated { name: Name, file: PathBuf },
-    #[error("this process was silent for too long, and another one has taken its turn to write")]
+    #[error(
+        "the object `{name}` differs from the one that this machine has seen. {REPAIR}. If the state was replaced on \
+         purpose, delete `{}`",
+        file.display()
+    )]
+    Rewritten { name: Name, file: PathBuf },
+    #[error(
+        "this process was silent for too long, and another one has taken its turn to write. Run the command again"
+    )]
     Fenced,
-    #[error("another process holds the lock of the bucket")]
+    #[error("another process holds the lock of the bucket. Try again when it has finished")]
     Locked,
     #[error("cannot use the local copy: {0}")]
     Sqlite(rusqlite::Error),
@@ -81,20 +89,13 @@ impl From<std::io::Error> for BucketError {
     }
 }
 
-/// A failure, with the bucket that it concerns.
-#[derive(Debug, thiserror::Error)]
-#[error("`{url}`: {error}")]
-struct InBucket {
-    url: String,
-    error: BucketError,
-}
-
 impl BucketError {
     /// Converts it to a fault of the store.
     pub(super) fn in_bucket(self, url: &BucketUrl) -> StoreError {
         let is_passing = matches!(self, Self::Unreachable { .. } | Self::Fenced | Self::Locked);
-        let mut source: Box<dyn Error + Send + Sync> =
-            Box::new(InBucket { url: url.to_string(), error: self });
+        let is_denied = matches!(self, Self::Refused { .. });
+        let message = format!("cannot use `{url}`: {self}");
+        let mut source: Box<dyn Error + Send + Sync> = Box::new(Obstacle { message, is_denied });
         if is_passing {
             source = Box::new(Unavailable(source));
         }

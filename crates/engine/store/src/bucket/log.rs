@@ -8,35 +8,59 @@ use super::service::{RUNTIME, Service, all};
 use blake3::Hash;
 use formwork_core_model::InstanceKey;
 use futures_util::future::try_join;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The newest snapshot and the entries after it.
-pub(super) fn download(service: &Service) -> BucketResult<Vec<Stored>> {
-    RUNTIME.block_on(async {
-        let mut missing = None;
-        loop {
-            let newest = service.numbers(SNAPSHOTS, None).await?.into_iter().max();
-            if let Some(number) = missing.filter(|missing| newest <= Some(*missing)) {
-                return Err(BucketError::Missing(Name::Snapshot(number).to_string()));
-            }
-            let Some(number) = newest else { return entries_after(service, 0).await };
-            match try_join(service.get_stored(Name::Snapshot(number)), entries_after(service, number)).await?
-            {
-                (Some(snapshot), entries) => return Ok(std::iter::once(snapshot).chain(entries).collect()),
-                // A newer one may just have replaced it.
-                (None, _) => missing = newest,
-            }
-        }
-    })
+/// The objects that a copy is made from.
+pub(super) struct Tail {
+    /// The newest snapshot and the entries after it.
+    pub(super) objects: Vec<Stored>,
+    /// The second turn after the last entry, whose writer may have seen a later one.
+    later_turn: Option<Stored>,
 }
 
-/// The entries after one. Only the end is taken from the listing, which may skip an entry that is created meanwhile.
-async fn entries_after(service: &Service, last: u64) -> BucketResult<Vec<Stored>> {
-    let end = service.numbers(LOG, Some(Name::Entry(last))).await?.into_iter().max().unwrap_or(last);
+impl Tail {
+    pub(super) fn download(service: &Service) -> BucketResult<Self> {
+        RUNTIME.block_on(async {
+            let mut missing = None;
+            loop {
+                let newest = service.numbers(SNAPSHOTS, None).await?.into_iter().max();
+                if let Some(number) = missing.filter(|missing| newest <= Some(*missing)) {
+                    return Err(BucketError::Missing(Name::Snapshot(number).to_string()));
+                }
+                let Some(number) = newest else { return Self::after(service, 0).await };
+                match try_join(service.get_stored(Name::Snapshot(number)), Self::after(service, number))
+                    .await?
+                {
+                    (Some(snapshot), mut tail) => {
+                        tail.objects.insert(0, snapshot);
+                        return Ok(tail);
+                    }
+                    // A newer one may just have replaced it.
+                    (None, _) => missing = newest,
+                }
+            }
+        })
+    }
+
+    async fn after(service: &Service, last: u64) -> BucketResult<Self> {
+        let end = end_of_log(service, last).await?;
+        let reads = try_join(entries(service, last + 1..=end), service.get_stored(Name::Turn(end + 2)));
+        reads.await.map(|(objects, later_turn)| Self { objects, later_turn })
+    }
+}
+
+/// The number of the last entry, which is at least `last`. Nothing else is taken from the listing, since that may skip an
+/// entry that is created meanwhile.
+async fn end_of_log(service: &Service, last: u64) -> BucketResult<u64> {
+    Ok(service.numbers(LOG, Some(Name::Entry(last))).await?.into_iter().max().unwrap_or(last))
+}
+
+async fn entries(service: &Service, numbers: RangeInclusive<u64>) -> BucketResult<Vec<Stored>> {
     let read =
         async |name| service.get_stored(name).await?.ok_or_else(|| BucketError::Missing(name.to_string()));
-    all((last + 1..=end).map(Name::Entry).map(read)).await
+    all(numbers.map(Name::Entry).map(read)).await
 }
 
 /// The log, as far as the copy has it.
@@ -80,11 +104,21 @@ impl Log {
         }
     }
 
+    /// Fills an empty copy. If a writer has seen a later entry than the tail has, the bucket must have that too.
+    pub(super) fn load(&mut self, tail: Tail) -> BucketResult<()> {
+        self.apply(tail.objects)?;
+        let sign = tail.later_turn.and_then(|sign| sign.decrypt(&self.key).ok());
+        let seen = sign.and_then(|sign| sign.body.try_into().ok()).map_or(0, u64::from_be_bytes);
+        let later = RUNTIME.block_on(entries(&self.service, self.last + 1..=seen))?;
+        self.apply(later)
+    }
+
     /// Applies the entries that other processes have written.
     pub(super) fn catch_up(&mut self) -> BucketResult<()> {
         let asked = Instant::now();
-        let entries = RUNTIME.block_on(entries_after(&self.service, self.last))?;
-        self.apply(entries)?;
+        let end = RUNTIME.block_on(end_of_log(&self.service, self.last))?;
+        let later = RUNTIME.block_on(entries(&self.service, self.last + 1..=end))?;
+        self.apply(later)?;
         self.current_at = asked;
         Ok(())
     }
@@ -92,7 +126,7 @@ impl Log {
     /// Applies consecutive objects. If an entry was pruned, it loads the snapshot that has replaced it.
     pub(super) fn apply(&mut self, mut objects: Vec<Stored>) -> BucketResult<()> {
         while let Some(pruned) = self.apply_unless_pruned(&objects)? {
-            objects = download(&self.service)?;
+            objects = Tail::download(&self.service)?.objects;
             let first = objects.first().map(|first| first.name);
             if !matches!(first, Some(Name::Snapshot(number)) if number >= pruned.number()) {
                 return Err(BucketError::NoSnapshot(pruned));
@@ -131,8 +165,9 @@ impl Log {
             } else {
                 self.hash = object.hash();
             }
+            self.seen.check_hash(self.last, self.hash)?;
         }
-        self.seen.raise(self.last);
+        self.seen.raise(self.last, self.hash);
         Ok(None)
     }
 
@@ -143,9 +178,16 @@ impl Log {
     pub(super) fn create(&self, key: &InstanceKey, kind: Kind, body: Vec<u8>) -> BucketResult<Stored> {
         let entry = Content { kind, hash: self.hash, body }.encrypt(key, Name::Entry(self.last + 1))?;
         RUNTIME.block_on(async {
-            let is_own = self.service.create(&entry).await?
-                || self.service.get_stored(entry.name).await?.is_some_and(|found| found == entry);
-            if is_own { Ok(entry) } else { Err(BucketError::Fenced) }
+            // After a refusal or an error, an earlier attempt may still have created it.
+            let failure = match self.service.create(&entry).await {
+                Ok(true) => return Ok(entry),
+                Ok(false) => BucketError::Fenced,
+                Err(error) => error,
+            };
+            match self.service.get_stored(entry.name).await? {
+                Some(found) if found == entry => Ok(entry),
+                _ => Err(failure),
+            }
         })
     }
 
@@ -154,7 +196,7 @@ impl Log {
         self.last = entry.name.number();
         self.hash = entry.hash();
         self.current_at = Instant::now();
-        self.seen.raise(self.last);
+        self.seen.raise(self.last, self.hash);
     }
 
     /// Ends the current turn without a change, unless it has ended already.

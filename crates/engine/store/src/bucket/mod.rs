@@ -27,7 +27,7 @@ use formwork_config::{BucketUrl, Environment};
 use formwork_core_model::InstanceKey;
 use formwork_secret::KeyId;
 use formwork_store_core::backend::StoreResult;
-use log::Log;
+use log::{Log, Tail};
 use object::Stored;
 use seen::SeenEntry;
 use service::Service;
@@ -70,7 +70,7 @@ pub struct Download {
     options: BucketOptions,
     service: Arc<Service>,
     seen: SeenEntry,
-    objects: Vec<Stored>,
+    tail: Tail,
     key_id: Option<KeyId>,
 }
 
@@ -94,10 +94,10 @@ impl Download {
         let service = Arc::new(Service::connect(&options.url, &options.environment)?);
         // Before the bucket is read, since another process may see later entries meanwhile.
         let seen = SeenEntry::read(&options.seen_entries, &service.place);
-        let objects = log::download(&service)?;
-        seen.check(objects.last().map_or(0, |last| last.name.number()))?;
-        let key_id = objects.last().map(Stored::key_id).transpose()?;
-        Ok(Self { options, service, seen, objects, key_id })
+        let tail = Tail::download(&service)?;
+        seen.check_end(tail.objects.last().map_or(0, |last| last.name.number()))?;
+        let key_id = tail.objects.last().map(Stored::key_id).transpose()?;
+        Ok(Self { options, service, seen, tail, key_id })
     }
 
     /// The id of the instance key that encrypts it; `None` if it is empty.
@@ -110,11 +110,11 @@ impl Download {
     /// # Errors
     /// An object is damaged, out of order or encrypted with another key, or the copy cannot be written.
     pub fn decrypt(self, key: InstanceKey) -> StoreResult<Bucket> {
-        let Self { options, service, seen, objects, .. } = self;
+        let Self { options, service, seen, tail, .. } = self;
         let open = || -> BucketResult<_> {
             let [replaying, writing, reading @ ..] = copy::create::<{ READERS + 2 }>()?;
             let mut log = Log::new(service, key, replaying, seen);
-            log.apply(objects)?;
+            log.load(tail)?;
             Ok((log, writing, reading))
         };
         let (log, writing, reading) = open().map_err(|error| error.in_bucket(&options.url))?;

@@ -60,7 +60,7 @@ pub(super) enum Kind {
     Pruned = 4,
     /// The whole database. Its hash is that of the entry with its number.
     Snapshot = 5,
-    /// A writer's sign of life. Its hash is the writer's random id.
+    /// A writer's sign of life. Its hash is the writer's random id, and its body the number of the last entry that it had.
     Turn = 6,
 }
 

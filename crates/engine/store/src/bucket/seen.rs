@@ -3,41 +3,55 @@
 
 use super::error::{BucketError, BucketResult};
 use super::object::Name;
+use blake3::Hash;
 use formwork_config::BucketUrl;
 use formwork_files::{Flush, Mode};
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-/// A file with the entry's number.
+/// A file with the entry's number and hash.
 pub(super) struct SeenEntry {
     file: PathBuf,
-    number: u64,
+    /// The entry in the file before the bucket was read.
+    earlier: Option<(u64, Hash)>,
 }
 
 impl SeenEntry {
     pub(super) fn read(directory: &Path, place: &BucketUrl) -> Self {
         let file = directory.join(&blake3::hash(place.to_string().as_bytes()).to_hex()[..32]);
-        Self { number: number_in(&file), file }
+        Self { earlier: entry_in(&file), file }
     }
 
     /// Fails if a log that ends with `last` lacks the entry.
-    pub(super) fn check(&self, last: u64) -> BucketResult<()> {
-        if last < self.number {
+    pub(super) fn check_end(&self, last: u64) -> BucketResult<()> {
+        if self.earlier.is_some_and(|(seen, _)| last < seen) {
             return Err(BucketError::Truncated { name: Name::Entry(last + 1), file: self.file.clone() });
         }
         Ok(())
     }
 
+    /// Fails if a log has another entry in its place.
+    pub(super) fn check_hash(&self, number: u64, hash: Hash) -> BucketResult<()> {
+        if self.earlier.is_some_and(|seen| seen.0 == number && seen.1 != hash) {
+            return Err(BucketError::Rewritten { name: Name::Entry(number), file: self.file.clone() });
+        }
+        Ok(())
+    }
+
     /// Remembers an entry, unless this or another process has seen a later one.
-    pub(super) fn raise(&mut self, number: u64) {
-        if number <= self.number || number <= number_in(&self.file) {
+    pub(super) fn raise(&self, number: u64, hash: Hash) {
+        if number <= entry_in(&self.file).map_or(0, |(seen, _)| seen) {
             return;
         }
-        self.number = number;
         let directory = self.file.parent().unwrap_or(&self.file);
         let written = fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).and_then(|()| {
-            formwork_files::write(&self.file, number.to_string().as_bytes(), Mode::Private, Flush::Nothing)
+            formwork_files::write(
+                &self.file,
+                format!("{number} {hash}").as_bytes(),
+                Mode::Private,
+                Flush::Nothing,
+            )
         });
         // The entry is in the bucket, so its commit must not be reported as failed.
         if let Err(error) = written {
@@ -46,6 +60,8 @@ impl SeenEntry {
     }
 }
 
-fn number_in(file: &Path) -> u64 {
-    fs::read_to_string(file).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+fn entry_in(file: &Path) -> Option<(u64, Hash)> {
+    let text = fs::read_to_string(file).ok()?;
+    let (number, hash) = text.split_once(' ')?;
+    number.parse().ok().zip(hash.parse().ok())
 }

@@ -6,7 +6,7 @@ use super::object::{Name, Stored};
 use super::transport::{ServiceClock, Transport};
 use formwork_config::{BucketUrl, Cloud, Environment};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3Key};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
@@ -164,15 +164,15 @@ fn amazon(url: &mut BucketUrl, environment: &Environment) -> BucketResult<(Amazo
         .with_bucket_name(&url.name)
         .with_disable_bulk_delete(true);
     let setting = |key| builder.get_config_value(&key);
-    let is_set = |keys: &[AmazonS3ConfigKey]| keys.iter().any(|key| setting(*key).is_some());
-    let has_variables = is_set(&[AmazonS3ConfigKey::AccessKeyId, AmazonS3ConfigKey::WebIdentityTokenFile]);
-    let is_container = is_set(&[
-        AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
-        AmazonS3ConfigKey::ContainerCredentialsFullUri,
-    ]);
-    let from_variables = setting(AmazonS3ConfigKey::S3Endpoint).or(setting(AmazonS3ConfigKey::Endpoint));
+    // With only half of a pair, the builder would go on to the machine's role.
+    let are_set = |keys: &[S3Key]| keys.iter().all(|key| setting(*key).is_some());
+    let has_variables =
+        are_set(&[S3Key::AccessKeyId]) || are_set(&[S3Key::WebIdentityTokenFile, S3Key::RoleArn]);
+    let is_container = are_set(&[S3Key::ContainerCredentialsRelativeUri])
+        || are_set(&[S3Key::ContainerCredentialsFullUri, S3Key::ContainerAuthorizationTokenFile]);
+    let from_variables = setting(S3Key::S3Endpoint).or(setting(S3Key::Endpoint));
     url.endpoint = url.endpoint.take().or(from_variables);
-    let mut region = url.region.clone().or(setting(AmazonS3ConfigKey::Region));
+    let mut region = url.region.clone().or(setting(S3Key::Region));
     let may_ask_metadata = url.endpoint.is_none()
         && !environment
             .secret("AWS_EC2_METADATA_DISABLED")
@@ -182,6 +182,7 @@ fn amazon(url: &mut BucketUrl, environment: &Environment) -> BucketResult<(Amazo
     } else if let Some(profile) = Profile::find(environment)? {
         let credentials = format!("the credentials of the AWS profile `{}`", profile.name);
         region = region.or(profile.region.clone());
+        url.endpoint = url.endpoint.take().or(profile.endpoint.clone());
         builder = builder.with_credentials(Arc::new(profile));
         credentials
     } else if is_container || may_ask_metadata {
@@ -189,8 +190,7 @@ fn amazon(url: &mut BucketUrl, environment: &Environment) -> BucketResult<(Amazo
     } else {
         return Err(BucketError::NoCredentials);
     };
-    for (key, value) in [(AmazonS3ConfigKey::Region, &region), (AmazonS3ConfigKey::S3Endpoint, &url.endpoint)]
-    {
+    for (key, value) in [(S3Key::Region, &region), (S3Key::S3Endpoint, &url.endpoint)] {
         if let Some(value) = value {
             builder = builder.with_config(key, value);
         }

@@ -14,6 +14,9 @@ use std::sync::Arc;
 pub(super) const WHILE_RUNNING: u64 = 128;
 /// After how many entries a writer takes one when it ends.
 pub(super) const AT_THE_END: u64 = 16;
+/// How many of the entries that a snapshot replaces usually stay. Running processes can then follow without loading it,
+/// and a writer whose answer was lost still finds its entry.
+pub(super) const KEPT: u64 = 16;
 
 /// The copy after one entry.
 pub(super) struct Snapshot {
@@ -37,23 +40,23 @@ impl Snapshot {
         })
     }
 
-    /// Uploads it, prunes the entries that it replaces, and deletes the older snapshots and the unused inputs.
+    /// Uploads it, prunes the entries that it replaces but for the `kept` newest, and deletes the older snapshots and the unused inputs.
     ///
     /// No entry is deleted, or a suspended writer could create it again and take that for a commit. The older snapshots
     /// go last, so after a kill the oldest one still says where pruning has to start.
-    pub(super) fn upload(self) -> BucketResult<()> {
+    pub(super) fn upload(self, kept: u64) -> BucketResult<()> {
         let Self { service, key, number, content, inputs } = self;
         let snapshot = content.encrypt(&key, Name::Snapshot(number))?;
         let pruned = Content::mark(Kind::Pruned, content.hash);
         RUNTIME.block_on(async {
-            service.put_stored(snapshot).await?;
-            let (mut older, unused) =
+            let (snapshots, unused) =
                 try_join(service.numbers(SNAPSHOTS, None), inputs::unused(&service, number, &inputs)).await?;
-            older.retain(|other| *other < number);
-            let first = older.iter().copied().min().unwrap_or(1);
+            service.put_stored(snapshot).await?;
+            let first = snapshots.iter().min().map_or(0, |oldest| oldest.saturating_sub(KEPT)) + 1;
             let prune = async |entry| service.put_stored(pruned.encrypt(&key, Name::Entry(entry))?).await;
-            all((first..=number).map(prune)).await?;
-            let older = older.into_iter().map(|other| Name::Snapshot(other).to_string());
+            all((first..=number.saturating_sub(kept)).map(prune)).await?;
+            let older = snapshots.into_iter().filter(|other| *other < number);
+            let older = older.map(|other| Name::Snapshot(other).to_string());
             all(older.chain(unused).map(|name| service.delete(name))).await.map(drop)
         })
     }

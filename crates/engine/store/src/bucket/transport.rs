@@ -5,6 +5,7 @@ use crate::{Clock, SystemClock};
 use formwork_config::Environment;
 use formwork_core_model::Timestamp;
 use formwork_http::{Proxies, Roots};
+use futures_util::TryStreamExt as _;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -14,7 +15,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a request without a body waits for its response.
+/// How long a request without a body waits for its response, and for each piece of that.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The slowest upload that is waited for, in bytes a second.
 const SLOWEST_UPLOAD: u64 = 50_000;
@@ -76,22 +77,35 @@ impl HttpConnector for Transport {
 
 #[async_trait::async_trait]
 impl HttpService for Transport {
-    /// Reports each failure as one that may be retried. That is safe for a create too, since its caller finds out whose
-    /// the object is.
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let upload = Duration::from_secs(request.body().content_length() as u64 / SLOWEST_UPLOAD);
         let sent = SystemClock.now();
-        let response = tokio::time::timeout(RESPONSE_TIMEOUT + upload, self.client.call(request))
-            .await
-            .map_err(|late| HttpError::new(HttpErrorKind::Request, late))?
-            .map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
-        if let Some(date) = response.headers().get("date")
+        let (head, body) = within(RESPONSE_TIMEOUT + upload, self.client.call(request)).await?.into_parts();
+        if let Some(date) = head.headers.get("date")
             && let Ok(date) = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(date.as_bytes())
         {
             self.clock.adjust(Timestamp(date.as_millisecond()), sent, SystemClock.now());
         }
-        Ok(response)
+        // The body is read here, so that one which stalls is retried too.
+        let mut chunks = body.bytes_stream();
+        let mut bytes = Vec::new();
+        while let Some(chunk) = within(RESPONSE_TIMEOUT, chunks.try_next()).await? {
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok(HttpResponse::from_parts(head, bytes.into()))
     }
+}
+
+/// Limits the time of a step, and reports each failure as one that may be retried. That is safe for a create too, since
+/// its caller finds out whose the object is.
+async fn within<T>(
+    limit: Duration,
+    step: impl Future<Output = Result<T, HttpError>>,
+) -> Result<T, HttpError> {
+    tokio::time::timeout(limit, step)
+        .await
+        .map_err(|late| HttpError::new(HttpErrorKind::Request, late))?
+        .map_err(|error| HttpError::new(HttpErrorKind::Request, error))
 }
 
 #[cfg(test)]

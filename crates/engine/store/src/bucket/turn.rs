@@ -59,10 +59,13 @@ impl Writer {
         }
     }
 
+    fn sign(&self, log: &Log) -> Content {
+        Content { kind: Kind::Turn, hash: self.id, body: log.last.to_be_bytes().into() }
+    }
+
     /// Creates the object of a turn, unless it is taken.
     fn claim(&self, log: &Log, number: u64) -> BucketResult<bool> {
-        let sign = Content::mark(Kind::Turn, self.id).encrypt(&log.key, Name::Turn(number))?;
-        RUNTIME.block_on(log.service.create(&sign))
+        RUNTIME.block_on(log.service.create(&self.sign(log).encrypt(&log.key, Name::Turn(number))?))
     }
 
     fn reserve(&self, log: &mut Log) -> BucketResult<Turn> {
@@ -80,7 +83,7 @@ impl Writer {
         if log.last == 0 && self.claim(log, number)? {
             return Err(BucketError::NoConditionalWrites);
         }
-        let mark = Content::mark(Kind::Turn, self.id);
+        let mark = self.sign(log);
         let service = log.service.clone();
         let key = log.key.clone();
         let pause = self.max_silence / 4;

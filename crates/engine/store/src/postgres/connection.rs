@@ -214,8 +214,8 @@ impl Connection for PostgresConnection {
     /// Runs the statement that ends a transaction or a savepoint. One that begins them only joins the queue.
     fn control(&mut self, control: Control) -> StoreResult<()> {
         let (statement, doing) = match control {
-            Control::Begin if self.role == Role::Writer => (WRITE, None),
-            Control::Begin => (READ, None),
+            Control::Begin | Control::BeginDryRun if self.role == Role::Writer => (WRITE, None),
+            Control::Begin | Control::BeginDryRun => (READ, None),
             Control::BeginSnapshot => (SNAPSHOT, None),
             Control::Savepoint => ("SAVEPOINT unit", None),
             Control::Settle => return self.flush("running its statements"),

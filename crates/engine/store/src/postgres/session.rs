@@ -1,5 +1,6 @@
 //! One session with the server, used from a thread that blocks.
 
+use crate::Obstacle;
 use crate::sql::Param;
 use formwork_libpq::{ConnectError, Connected, Settings, is_lost};
 use futures_util::FutureExt as _;
@@ -29,8 +30,8 @@ pub(super) enum SessionError {
     Connect(ConnectError),
     #[error(transparent)]
     Statement(tokio_postgres::Error),
-    #[error("another process holds the lock of the database, and has not released it within 60 s")]
-    Locked,
+    #[error("the wait for the lock has timed out")]
+    Locked(#[source] Obstacle),
     #[error("the server did not respond within {} s", .0.as_secs())]
     Silent(Duration),
     #[error("the connection was lost")]
@@ -40,7 +41,7 @@ pub(super) enum SessionError {
 impl SessionError {
     /// Whether the session is of no more use, and another one might be.
     pub(super) fn ends_session(&self) -> bool {
-        let Self::Statement(error) = self else { return !matches!(self, Self::Locked) };
+        let Self::Statement(error) = self else { return !matches!(self, Self::Locked(_)) };
         match error.code() {
             // After a failover, the old primary is a standby.
             Some(code) => is_lost(error) || *code == SqlState::READ_ONLY_SQL_TRANSACTION,
@@ -50,7 +51,7 @@ impl SessionError {
 
     /// Whether the same request may succeed later.
     pub(super) fn may_pass(&self) -> bool {
-        self.ends_session() || matches!(self, Self::Locked)
+        self.ends_session() || matches!(self, Self::Locked(_))
     }
 }
 
@@ -74,7 +75,7 @@ impl Request {
             }
         };
         answered.map_err(|error| match error.code() {
-            Some(&SqlState::LOCK_NOT_AVAILABLE) => SessionError::Locked,
+            Some(&SqlState::LOCK_NOT_AVAILABLE) => SessionError::Locked(Obstacle::locked()),
             _ => SessionError::Statement(error),
         })
     }

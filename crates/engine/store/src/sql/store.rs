@@ -1,7 +1,7 @@
 //! A store over a SQL database: hands jobs to the threads that own its connections.
 
 use super::schema::is_current;
-use super::worker::{Connection, JobError, JobResult, ReadPass, Readers, Writer};
+use super::worker::{Connection, JobError, JobResult, ReadPass, Readers, WriteJob, Writer};
 use super::{Cipher, Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_core_model::InstanceKey;
@@ -93,10 +93,10 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         T: Send + 'static,
         E: From<StoreError> + Send + 'static,
     {
-        let Write { doing, .. } = write;
+        let Write { doing, is_dry_run, .. } = write;
         let key = self.reader.key.get().cloned();
         let (answer, answered) = oneshot::channel();
-        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
+        let run = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let done = match tables {
                 Ok(tables) => {
                     tables.cipher = Cipher(key);
@@ -120,7 +120,8 @@ impl<Database: 'static> Backend for SqlStore<Database> {
             });
             JobResult { keep, notify }
         });
-        self.writer.send(job).await.map_err(|lost| lost.while_(doing))?;
+        let begin = if is_dry_run { Control::BeginDryRun } else { Control::Begin };
+        self.writer.send(WriteJob { begin, run }).await.map_err(|lost| lost.while_(doing))?;
         answered.await.map_err(|_| JobError::Closed.while_(doing))?
     }
 }

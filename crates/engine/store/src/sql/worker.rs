@@ -34,6 +34,8 @@ pub(crate) const LONG_LOCK_MILLIS: u128 = 2_000;
 pub(crate) enum Control {
     /// Begins the transaction: of a writer, so that no other writer can have one at the same time.
     Begin,
+    /// Begins a writer's transaction that will be rolled back.
+    BeginDryRun,
     /// Begins a transaction that only reads, takes no lock, and may be idle for any time.
     BeginSnapshot,
     /// Waits for the outcome of the statements so far.
@@ -97,8 +99,15 @@ pub(super) struct JobResult {
     pub(super) notify: Box<dyn FnOnce(Result<(), JobError>) + Send>,
 }
 
-/// A job of the writer. It is passed an error in place of the tables if it can't run.
-pub(super) type WriteJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) -> JobResult + Send>;
+/// A job of the writer.
+pub(super) struct WriteJob {
+    /// How a transaction begins if this is its first job. A dry run is never kept, so no other job joins it.
+    pub(super) begin: Control,
+    pub(super) run: WriteSteps,
+}
+
+/// They are passed an error in place of the tables if they can't run.
+type WriteSteps = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) -> JobResult + Send>;
 
 /// A job of a reader. It is called once for each pass.
 pub(super) type ReadJob = Box<dyn FnMut(ReadPass<'_, '_>) + Send>;
@@ -168,10 +177,10 @@ fn write_group(
     expected: usize,
     signal: &watch::Sender<u64>,
 ) -> usize {
-    if let Err(error) = begin(connection) {
+    if let Err(error) = begin(connection, first.begin) {
         // Roll back a transaction that may have begun, so that the next group starts afresh.
         drop(connection.control(Control::RollBack));
-        (first(Err(error.clone())).notify)(Err(error));
+        ((first.run)(Err(error.clone())).notify)(Err(error));
         return 1;
     }
     // Most groups are one unit, which stands or falls with the transaction: it needs no savepoint, the pages it
@@ -211,8 +220,8 @@ fn write_group(
     size
 }
 
-fn begin(connection: &mut impl Connection) -> Result<(), JobError> {
-    let begun = connection.revive().and_then(|()| connection.control(Control::Begin));
+fn begin(connection: &mut impl Connection, how: Control) -> Result<(), JobError> {
+    let begun = connection.revive().and_then(|()| connection.control(how));
     begun.map_err(|error| JobError::Group(Arc::new(error)))
 }
 
@@ -262,7 +271,7 @@ fn run_unit(
 ) -> StoreResult<Option<u64>> {
     if let Err(error) = connection.control(Control::Savepoint) {
         let lost = JobError::Group(Arc::new(error));
-        told.push(job(Err(lost.clone())).notify);
+        told.push((job.run)(Err(lost.clone())).notify);
         return Err(lost.while_("beginning a unit"));
     }
     let (ran, last_event) = run(connection, job);
@@ -278,7 +287,7 @@ fn run_unit(
 /// Runs a job. Returns its result and the number of the last event that it stored.
 fn run(connection: &mut impl Connection, job: WriteJob) -> (JobResult, Option<u64>) {
     let mut tables = SqlTables::new(connection);
-    let ran = job(Ok(&mut tables));
+    let ran = (job.run)(Ok(&mut tables));
     (ran, tables.last_event())
 }
 
@@ -343,7 +352,7 @@ fn read_all(mut connection: impl Connection, queue: &Mutex<mpsc::Receiver<ReadJo
 
 /// Runs jobs in one transaction, so that their first reads share a round trip.
 fn read_group(connection: &mut impl Connection, mut jobs: Vec<ReadJob>) {
-    let mut begun = begin(connection);
+    let mut begun = begin(connection, Control::Begin);
     for job in &mut jobs {
         job(ReadPass::Rehearsal(&mut SqlTables::new(connection)));
     }
@@ -354,7 +363,7 @@ fn read_group(connection: &mut impl Connection, mut jobs: Vec<ReadJob>) {
         // The failure may be that of another job.
         if connection.has_failed_statement() {
             drop(connection.control(Control::RollBack));
-            begun = begin(connection);
+            begun = begin(connection, Control::Begin);
         }
         let mut tables = SqlTables::new(connection);
         job(ReadPass::Real(begun.clone().map(|()| &mut tables)));

@@ -40,7 +40,7 @@ impl Ledger {
             Ok(Stage::read(tables.tx)?)
         })?;
         if stage == Stage::Remains {
-            self.connection.erase_remains()?;
+            self.erase_remains()?;
             self.transaction(|tables, _| Ok(Stage::Done.write(tables.tx)?))?;
         }
         Ok(())

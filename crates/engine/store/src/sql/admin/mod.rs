@@ -143,6 +143,14 @@ impl Ledger {
         self.transaction(|tables, format| Ok(if format == 0 { None } else { tables.instance()? }))
     }
 
+    /// Removes the remains of deleted and re-encrypted records: a database's free space, or a bucket's earlier objects.
+    ///
+    /// # Errors
+    /// The store fails, and may keep some.
+    pub fn erase_remains(&mut self) -> Result<(), AdminError> {
+        Ok(self.connection.erase_remains()?)
+    }
+
     /// Runs a job in one transaction, and passes it the ledger's format, which is 0 if there are no tables.
     fn transaction<T>(
         &mut self,

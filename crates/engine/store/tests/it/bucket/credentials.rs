@@ -71,6 +71,10 @@ fn each_obstacle_has_its_own_message() {
 
     set(&mut machine, &[]);
     assert!(machine.refusal().contains("there are no credentials"), "{}", machine.refusal());
+    // If it were taken for a web identity, the machine's role would be looked up: at the relay, here.
+    let metadata = format!("http://127.0.0.1:{}", front.port());
+    set(&mut machine, &[("AWS_WEB_IDENTITY_TOKEN_FILE", "/token"), ("AWS_METADATA_ENDPOINT", &metadata)]);
+    assert!(machine.refusal().contains("there are no credentials"), "{}", machine.refusal());
     set(&mut machine, &[Minio::VARIABLES[0], ("AWS_SECRET_ACCESS_KEY", "canary")]);
     let refusal = machine.refusal();
     assert!(refusal.contains("refused to list") && refusal.contains("(SignatureDoesNotMatch)"), "{refusal}");

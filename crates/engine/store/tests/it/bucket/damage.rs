@@ -2,12 +2,14 @@
 
 use super::{Machine, entry, ids, insert, key};
 use formwork_store::Store as _;
+use formwork_store::admin::Access;
 use formwork_store::contract::given;
 
 /// A state with a snapshot of its empty tables, and the entries 2 to 4.
 fn written() -> Option<Machine> {
     let machine = Machine::first()?;
     let store = machine.open();
+    machine.ledger(Access::Write).erase_remains().unwrap();
     for id in ["a", "b", "c"] {
         insert(&store, id).unwrap();
     }
@@ -74,6 +76,25 @@ fn a_machine_that_has_only_read_a_state_does_not_take_an_emptied_prefix_for_it()
         objects.delete(&name);
     }
     assert_refused(&reader, &entry(1), "is missing, although this machine has seen it");
+}
+
+#[test]
+fn a_new_machine_notices_a_lost_end_by_the_turns_of_its_writers() {
+    let Some(machine) = written() else { return };
+    for number in [3, 4] {
+        machine.objects().delete(&entry(number));
+    }
+    assert_refused(&machine.other(), &entry(3), "is missing");
+}
+
+#[test]
+fn a_machine_notices_that_another_has_written_over_a_lost_end() {
+    let Some(machine) = written() else { return };
+    for name in [&entry(4), "turns/000000000004"] {
+        machine.objects().delete(name);
+    }
+    insert(&machine.other().open(), "other").unwrap();
+    assert_refused(&machine, &entry(4), "differs from the one that this machine has seen");
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn a_long_log_opens_in_three_serial_requests_and_keeps_every_name() {
     let objects = machine.objects();
     assert_eq!(objects.names("snapshots"), ["snapshots/000000000151"]);
     assert_eq!(objects.names("log"), (1..=152).map(entry).collect::<Vec<_>>());
-    assert!((1..=151).all(|number| objects.get(&entry(number)).len() < 200), "an entry was not pruned");
+    assert!((1..=135).all(|number| objects.get(&entry(number)).len() < 200), "an entry was not pruned");
 
     let (mut distant, front) = machine.behind_front(Duration::from_millis(30));
     distant.options.max_lag = Duration::from_hours(1);
@@ -55,11 +55,27 @@ fn a_long_log_opens_in_three_serial_requests_and_keeps_every_name() {
     let expected = ids(&distant.open());
     assert_eq!(expected.len(), 151);
     let (requests, serial) = front.take_requests();
-    assert_eq!((requests.len(), serial), (4, 3), "{requests:?}");
+    assert_eq!((requests.len(), serial), (5, 3), "{requests:?}");
 
     // It has slept through the pruning, and continues from the snapshot.
     insert(&idle, "late").unwrap();
     assert_eq!(ids(&idle), [expected, vec!["late".to_owned()]].concat());
+}
+
+#[test]
+fn a_dry_run_sees_its_own_writes_and_needs_only_read_access() {
+    let Some(first) = Machine::first() else { return };
+    insert(&first.open(), "kept").unwrap();
+    let (machine, front) = first.behind_front(Duration::ZERO);
+    let store = machine.open();
+    let job = |tx: &mut dyn DomainTx| {
+        tx.insert(given::object("tried", None, None))?;
+        Ok(tx.list(&given::agents(9, 0))?.total.into())
+    };
+    assert_eq!(RUNTIME.block_on(store.dry_run(Box::new(job))).unwrap(), 2);
+    assert!(front.take_requests().0.iter().all(|line| line.starts_with("GET")));
+    insert(&first.open(), "later").unwrap();
+    assert_eq!(ids(&store), ["kept", "later"]);
 }
 
 #[test]
@@ -102,7 +118,12 @@ fn a_rotation_leaves_no_data_under_the_old_key_and_stops_its_processes() {
     let large = vec![7; 100_000];
     store_file(&store, "large", &large);
     insert(&machine.open(), "before").unwrap();
-    machine.ledger(Access::Write).rotate_key(&key(1), &key(2)).unwrap();
+    let mut ledger = machine.ledger(Access::Write);
+    ledger.rotate_key(&key(1), &key(2)).unwrap();
+    let mut with_new_key = machine.other();
+    with_new_key.key = key(2);
+    assert_eq!(ids(&with_new_key.open()), ["before"], "it opens even if the rotation is killed here");
+    ledger.erase_remains().unwrap();
 
     let objects = machine.objects();
     for name in ["log", "snapshots", "inputs"].into_iter().flat_map(|folder| objects.names(folder)) {
