@@ -5,6 +5,7 @@
 //! every command, and at most twice the throttled requests. The slowest of five creates takes at most 1.25 times the
 //! fastest, and chains at most 1.1 times the longest one and the start.
 
+mod bucket;
 mod chains;
 mod memory;
 mod root;
@@ -20,7 +21,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 10] = [
+const PARTS: [&str; 11] = [
     "defaults",
     "parallelism",
     "steady",
@@ -31,6 +32,7 @@ const PARTS: [&str; 10] = [
     "memory",
     "root",
     "stacks",
+    "bucket",
 ];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
 /// OpenTofu's `-parallelism` in the part of that name.
@@ -93,6 +95,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     if bench.has("stacks") {
         options.publish("stacks", &stacks::measure(&binary, stack_count, speed)?)?;
+    }
+    if bench.has("bucket") {
+        options.publish("bucket", &bucket::measure(&bench)?)?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use super::service::{Service, Speed, Traffic};
 use crate::TaskError;
 use crate::bench::{home, seconds};
 use crate::webapp::world::{expect, file_error};
-use formwork_rig::{Project, Terraform};
+use formwork_rig::{Minio, Project, Terraform};
 use std::collections::HashMap;
 use std::path::Path;
 use std::process::Command;
@@ -51,6 +51,22 @@ const INDEPENDENT_HCL: &str = r#"resource "aws_ssm_parameter" "p" {
   name           = "/p${count.index}"
   type           = "String"
   insecure_value = count.index == 0 ? var.revision : "value ${count.index}"
+}
+"#;
+const S3_BACKEND: &str = r#"terraform {
+  backend "s3" {
+    bucket                      = "BUCKET"
+    key                         = "tofu/terraform.tfstate"
+    region                      = "us-east-1"
+    endpoints                   = { s3 = "http://127.0.0.1:PORT" }
+    access_key                  = "KEY"
+    secret_key                  = "SECRET"
+    use_lockfile                = true
+    use_path_style              = true
+    skip_credentials_validation = true
+    skip_metadata_api_check     = true
+    skip_requesting_account_id  = true
+  }
 }
 "#;
 
@@ -102,12 +118,25 @@ pub(super) struct Site {
 impl Site {
     /// Sets up a Formwork project that declares `count` parameters.
     pub(super) fn of_formwork(binary: &Path, count: usize) -> Result<Self, TaskError> {
-        Self::with_pkl(binary, count, &INDEPENDENT_PKL.replace("COUNT", &count.to_string()))
+        Self::with_pkl(binary, count, &INDEPENDENT_PKL.replace("COUNT", &count.to_string()), &[])
+    }
+
+    /// Sets up the project of [`Self::of_formwork`], with its state in the [`Minio`] at a port.
+    pub(super) fn of_formwork_in_bucket(binary: &Path, count: usize, port: u16) -> Result<Self, TaskError> {
+        let mut variables = Minio::VARIABLES.map(|(name, value)| (name, value.to_owned())).to_vec();
+        variables.push(("FORMWORK_DATABASE_URL", Minio::state_url(port, "formwork")));
+        variables.push(("FORMWORK_INSTANCE_KEY", "5f".repeat(32)));
+        let parameters = INDEPENDENT_PKL.replace("COUNT", &count.to_string());
+        let site = Self::with_pkl(binary, count, &parameters, &variables)?;
+        if let Tool::Formwork(project) = &site.tool {
+            project.run("init --create-state")?;
+        }
+        Ok(site)
     }
 
     /// Sets up a Formwork project and an OpenTofu project that declare the [chains].
     pub(super) fn of_chains(binary: &Path) -> Result<[Self; 2], TaskError> {
-        let ours = Self::with_pkl(binary, chains::COUNT, &chains::pkl())?;
+        let ours = Self::with_pkl(binary, chains::COUNT, &chains::pkl(), &[])?;
         let theirs = Self::with_hcl(None, chains::COUNT, &chains::hcl())?;
         for name in chains::slow_names() {
             ours.service.delay_writes(name.clone(), chains::SLOW_CREATE);
@@ -116,9 +145,15 @@ impl Site {
         Ok([ours, theirs])
     }
 
-    fn with_pkl(binary: &Path, count: usize, parameters: &str) -> Result<Self, TaskError> {
+    /// `variables` override those of the service, which accepts any key.
+    fn with_pkl(
+        binary: &Path,
+        count: usize,
+        parameters: &str,
+        variables: &[(&'static str, String)],
+    ) -> Result<Self, TaskError> {
         let service = start_service()?;
-        let project = Project::new(binary, &["aws"], &service.variables())?;
+        let project = Project::new(binary, &["aws"], &[&service.variables(), variables].concat())?;
         project.declare(&FORMA.replace("PARAMETERS", parameters))?;
         Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
     }
@@ -142,6 +177,17 @@ impl Site {
     /// Sets up an OpenTofu project that declares `count` parameters. Without `parallelism`, its default applies.
     pub(super) fn of_tofu(parallelism: Option<usize>, count: usize) -> Result<Self, TaskError> {
         Self::with_hcl(parallelism, count, &INDEPENDENT_HCL.replace("COUNT", &count.to_string()))
+    }
+
+    /// Sets up the project of [`Self::of_tofu`], with its state in the [`Minio`] at a port.
+    pub(super) fn of_tofu_in_bucket(count: usize, port: u16) -> Result<Self, TaskError> {
+        let [(_, key), (_, secret), _] = Minio::VARIABLES;
+        let backend = S3_BACKEND
+            .replace("BUCKET", Minio::BUCKET)
+            .replace("PORT", &port.to_string())
+            .replace("KEY", key)
+            .replace("SECRET", secret);
+        Self::with_hcl(None, count, &(backend + &INDEPENDENT_HCL.replace("COUNT", &count.to_string())))
     }
 
     fn with_hcl(parallelism: Option<usize>, count: usize, parameters: &str) -> Result<Self, TaskError> {
