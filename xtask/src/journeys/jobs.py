@@ -205,6 +205,7 @@ def play(journey: Callable[[Team], None]) -> None:
     parser = argparse.ArgumentParser("cargo xtask test --suite journey NAME")
     parser.add_argument("--formwork", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--state-port", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--bucket", nargs=3, help=argparse.SUPPRESS)
     parser.add_argument("--mirror", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("--postgres", action="append", default=[], help=argparse.SUPPRESS)
     parser.add_argument("--emulator", action="append", default=[], help=argparse.SUPPRESS)

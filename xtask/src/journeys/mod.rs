@@ -3,7 +3,7 @@
 //! This starts the servers. The journey is the script of its name, and `jobs.py` has the conditions that all share.
 
 use crate::{TaskError, cargo, process, root};
-use formwork_rig::{Moto, NetworkPostgres, Part, Terraform, TestPostgres, Vault, close_environment};
+use formwork_rig::{Minio, Moto, NetworkPostgres, Part, Terraform, TestPostgres, Vault, close_environment};
 use std::io;
 use std::process::Command;
 
@@ -21,7 +21,7 @@ struct Journey {
 
 const OF_ROOTS: &[Part] = &[Part::Vault, Part::Archive(7), Part::Archive(8)];
 
-const JOURNEYS: [Journey; 6] = [
+const JOURNEYS: [Journey; 7] = [
     Journey { name: "adopt", postgres_servers: 2, emulators: 2, vault_servers: 0, providers: &[] },
     Journey { name: "terraform", postgres_servers: 0, emulators: 0, vault_servers: 4, providers: OF_ROOTS },
     Journey {
@@ -41,6 +41,13 @@ const JOURNEYS: [Journey; 6] = [
     },
     Journey {
         name: "estate",
+        postgres_servers: 2,
+        emulators: 0,
+        vault_servers: 2,
+        providers: &[Part::Vault],
+    },
+    Journey {
+        name: "estate-bucket",
         postgres_servers: 2,
         emulators: 0,
         vault_servers: 2,
@@ -68,9 +75,19 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
     python.arg("-B").arg(root().join(script));
     python.arg("--formwork").arg(formwork);
 
-    let states =
-        state_server().map_err(|source| TaskError::Run { command: "postgres".to_owned(), source })?;
-    python.arg("--state-port").arg(states.port().to_string());
+    let minio;
+    let postgres;
+    let state_port = if name.ends_with("-bucket") {
+        minio = Minio::start()?;
+        let [(_, key), (_, secret), _] = Minio::VARIABLES;
+        python.args(["--bucket", Minio::BUCKET, key, secret]);
+        minio.port()
+    } else {
+        postgres =
+            state_server().map_err(|source| TaskError::Run { command: "postgres".to_owned(), source })?;
+        postgres.port()
+    };
+    python.arg("--state-port").arg(state_port.to_string());
     let servers: Result<Vec<_>, _> = (0..journey.postgres_servers).map(|_| TestPostgres::start()).collect();
     let servers = servers
         .map_err(|reason| TaskError::Failed { command: "postgres".to_owned(), stderr: reason.to_string() })?;
