@@ -14,6 +14,11 @@ pub(crate) fn fleet(arguments: &[&str]) -> Result<(), TaskError> {
     run("fleet", arguments)
 }
 
+/// Four writers on one bucket, with kills, pauses and failed requests.
+pub(crate) fn bucket(arguments: &[&str]) -> Result<(), TaskError> {
+    run("bucket", arguments)
+}
+
 /// Builds the programs, unless `--bin` names a directory that has them. The other arguments go to `program`.
 fn run(program: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let mut given = None;

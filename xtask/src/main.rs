@@ -141,6 +141,7 @@ fn main() -> ExitCode {
         ["sweep", "reviews", rest @ ..] => review_sweep::run(rest),
         ["sweep", "projects", rest @ ..] => project_sweep::run(rest),
         ["sweep", "fleet", rest @ ..] => blackbox::fleet(rest),
+        ["sweep", "bucket", rest @ ..] => blackbox::bucket(rest),
         ["sweep", "rotation", rest @ ..] => rotation_sweep::run(rest),
         ["sweep", "work", rest @ ..] => work_sweep::run(rest),
         ["sweep", "postgres", rest @ ..] => pg_sweep::run(rest),

@@ -13,6 +13,7 @@
 //! **Architecture invariant:** nothing here looks into Formwork's store. What it knows comes from commands, as for any
 //! user, and from the provider's own log.
 
+mod bucket;
 mod declared;
 mod effects;
 mod fleet;
@@ -28,6 +29,7 @@ mod stage;
 mod violation;
 mod world;
 
+pub use bucket::{BucketReport, BucketSweep};
 pub use fleet::{Fleet, FleetReport};
 pub use forma::FormaCase;
 pub use run::{Report, run, shrink};

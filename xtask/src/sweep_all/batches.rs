@@ -9,7 +9,7 @@ struct Sweep {
     size: u64,
 }
 
-const SWEEPS: [Sweep; 16] = [
+const SWEEPS: [Sweep; 17] = [
     Sweep { words: "blackbox --jobs 4 --sequences", size: 40 },
     Sweep { words: "tenants --seeds", size: 100 },
     Sweep { words: "reviews --edits", size: 20 },
@@ -21,6 +21,7 @@ const SWEEPS: [Sweep; 16] = [
     Sweep { words: "versus --sequences", size: 5 },
     Sweep { words: "versus --servers all --sequences", size: 4 },
     Sweep { words: "drift --edits", size: 100 },
+    Sweep { words: "bucket --faults", size: 40 },
     Sweep { words: "postgres --kills", size: 10 },
     Sweep { words: "bridge --kills", size: 4 },
     Sweep { words: "kubernetes --kills", size: 3 },

@@ -18,7 +18,7 @@ const RECORD: &str = "sweep";
 const MAX_ROUNDS: u64 = 8;
 const TIME_LIMIT: Duration = Duration::from_hours(4);
 /// The programs that the batches expect in `--bin`.
-const PROGRAMS: [&str; 5] = ["formwork", "fake-cloud", "blackbox", "fleet", "postgres"];
+const PROGRAMS: [&str; 6] = ["formwork", "fake-cloud", "blackbox", "bucket", "fleet", "postgres"];
 
 #[derive(Debug, PartialEq, Eq)]
 struct Options<'a> {

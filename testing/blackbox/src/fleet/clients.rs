@@ -5,6 +5,7 @@ use super::{PATIENCE, ensure};
 use formwork_plugin_fake_cloud::{Event, Line};
 use std::collections::BTreeMap;
 use std::io;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
@@ -36,10 +37,10 @@ const EXPECTED: [&str; 6] = [
 
 /// A client, and how far it is.
 #[derive(Debug, Default)]
-pub(super) struct Client {
-    pub(super) number: usize,
-    pub(super) applied: AtomicUsize,
-    pub(super) repeated: AtomicUsize,
+pub(crate) struct Client {
+    pub(crate) number: usize,
+    pub(crate) applied: AtomicUsize,
+    pub(crate) repeated: AtomicUsize,
 }
 
 impl Client {
@@ -48,14 +49,25 @@ impl Client {
         format!("s{}-kept", self.number)
     }
 
+    /// The name of its forma.
+    pub(crate) fn file(&self) -> String {
+        format!("s{}.pkl", self.number)
+    }
+
+    /// Writes the forma of its next round into a [project](super::write_project).
+    pub(crate) fn declare_round(&self, project: &Path) -> io::Result<()> {
+        let text = FORMA
+            .replace("STACK", &format!("s{}", self.number))
+            .replace("ROUND", &self.applied.load(SeqCst).to_string())
+            .replace("CLOUD", &project.join("cloud").to_string_lossy());
+        std::fs::write(project.join(self.file()), text)
+    }
+
     /// Applies round after round, each until it succeeds, and then checks that nothing is left to do.
     pub(super) fn work(&self, site: &Site<'_>, stop: &AtomicBool) -> io::Result<()> {
-        let file = format!("s{}.pkl", self.number);
-        let forma = FORMA.replace("STACK", &format!("s{}", self.number));
+        let file = self.file();
         while !stop.load(SeqCst) {
-            let round = self.applied.load(SeqCst).to_string();
-            let text = forma.replace("ROUND", &round).replace("CLOUD", &site.path("cloud").to_string_lossy());
-            std::fs::write(site.path(&file), text)?;
+            self.declare_round(&site.path(""))?;
             self.insist(site, &["apply", &file, "--mode", "reconcile", "--yes"])?;
             self.applied.fetch_add(1, SeqCst);
         }
@@ -99,7 +111,7 @@ impl Client {
 }
 
 /// Compares the provider's log with what the clients applied. Returns the number of effects.
-pub(super) fn check_each_effect_once(clients: &[Client], lines: &[Line]) -> io::Result<usize> {
+pub(crate) fn check_each_effect_once(clients: &[Client], lines: &[Line]) -> io::Result<usize> {
     let mut surplus: BTreeMap<String, i32> =
         clients.iter().flat_map(Client::effects).map(|effect| (effect, -1)).collect();
     for line in lines {

@@ -6,19 +6,21 @@ mod site;
 
 use crate::judge::judge;
 use crate::stage::Stage;
-use clients::{Client, check_each_effect_once};
+pub(crate) use clients::{Client, check_each_effect_once};
 use formwork_model::Json;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Cloud, Event, FakeCloud, Line, Pause, Rule, Script};
 use formwork_rig::NetworkPostgres;
+pub(crate) use site::{KEY, write_project};
 use site::{PASSWORD, SERVERS, Server, Site};
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use std::{fmt, io, thread};
 
 /// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 /// How long the database stays down.
 const DOWNTIME: Duration = Duration::from_secs(2);
 
@@ -129,19 +131,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Makes writes slow, so that disturbances meet calls in flight, and puts one more rule first.
     fn script(&self, held: Option<Rule>) -> io::Result<()> {
-        let slow = [Operation::Create, Operation::Update, Operation::Delete].map(|operation| Rule {
-            id: format!("slow {operation:?}"),
-            operation: Some(operation),
-            before: Pause::For(100),
-            after: Pause::For(100),
-            ..Rule::any()
-        });
-        let script = Script { rules: held.into_iter().chain(slow).collect(), ..Script::default() };
-        Cloud::open(&self.site.path("cloud"))
-            .and_then(|cloud| cloud.script(&script))
-            .map_err(io::Error::other)
+        slow_down(&self.site.path("cloud"), held)
     }
 
     /// Waits until a client follows an operation whose update has taken effect and is not answered. Returns its id.
@@ -246,7 +237,20 @@ impl Run<'_> {
     }
 }
 
-fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> io::Result<()> {
+/// Makes writes slow, so that disturbances meet calls in flight, and puts one more rule first.
+pub(crate) fn slow_down(cloud: &Path, first: Option<Rule>) -> io::Result<()> {
+    let slow = [Operation::Create, Operation::Update, Operation::Delete].map(|operation| Rule {
+        id: format!("slow {operation:?}"),
+        operation: Some(operation),
+        before: Pause::For(100),
+        after: Pause::For(100),
+        ..Rule::any()
+    });
+    let script = Script { rules: first.into_iter().chain(slow).collect(), ..Script::default() };
+    Cloud::open(cloud).and_then(|cloud| cloud.script(&script)).map_err(io::Error::other)
+}
+
+pub(crate) fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> io::Result<()> {
     if holds { Ok(()) } else { Err(io::Error::other(otherwise())) }
 }
 

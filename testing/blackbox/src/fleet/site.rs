@@ -6,13 +6,13 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use tempfile::TempDir;
 
 pub(super) const SERVERS: usize = 3;
 pub(super) const PASSWORD: &str = "canary-of-the-database";
-const KEY: &str = "5f3c1e0a9b8d7c6e5f4a3b2c1d0e9f8a7b6c5d4e3f2a1b0c9d8e7f6a5b4c3d2e";
+pub(crate) const KEY: &str = "5f3c1e0a9b8d7c6e5f4a3b2c1d0e9f8a7b6c5d4e3f2a1b0c9d8e7f6a5b4c3d2e";
 const PROJECT: &str = r#"amends "pkl:Project"
 dependencies { ["formae"] { uri = "package://formwork.invalid/pkl/formae@0.89.0" } }
 "#;
@@ -67,16 +67,11 @@ impl<'s> Site<'s> {
             "CREATE ROLE fleet LOGIN PASSWORD '{PASSWORD}'; CREATE SCHEMA formwork AUTHORIZATION fleet"
         );
         postgres.execute("postgres", &role)?;
-        let schemas =
-            FILES.iter().filter_map(|(path, text)| Some((path.strip_prefix("schema/pkl/")?, *text)));
-        let files =
-            [("ca.pem", &*authority), ("cert.pem", &certificate), ("key.pem", &key), ("PklProject", PROJECT)];
-        for (name, text) in schemas.chain(files) {
+        for (name, text) in [("ca.pem", authority), ("cert.pem", certificate), ("key.pem", key)] {
             fs::write(site.path(name), text)?;
         }
         fs::set_permissions(site.path("key.pem"), std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
-        fs::create_dir(site.path("cloud"))?;
-        site.command().args(["pkl", "project", "resolve"]).output()?;
+        write_project(stage, site.home.path())?;
         Ok(site)
     }
 
@@ -154,6 +149,16 @@ impl<'s> Site<'s> {
     fn command(&self) -> Command {
         self.stage.command(self.home.path(), &self.path("data"))
     }
+}
+
+/// Turns a home into a project for the clients' formae, with an empty cloud in `cloud`.
+pub(crate) fn write_project(stage: &Stage, home: &Path) -> io::Result<()> {
+    let schemas = FILES.iter().filter_map(|(path, text)| Some((path.strip_prefix("schema/pkl/")?, *text)));
+    for (name, text) in schemas.chain([("PklProject", PROJECT)]) {
+        fs::write(home.join(name), text)?;
+    }
+    fs::create_dir(home.join("cloud"))?;
+    stage.command(home, &home.join("data")).args(["pkl", "project", "resolve"]).output().map(drop)
 }
 
 /// An authority, a certificate for `127.0.0.1` that it signed, and that certificate's key.
