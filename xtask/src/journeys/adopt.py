@@ -118,6 +118,7 @@ class Adoption:
                 applied.shows("to adopt")
                 plan = applied.stdout + applied.stderr
                 require(not re.search(r"\d to (create|update|replace|delete)", plan), f"the plan does more than adopt:\n{plan}")
+                job.formwork(stack, "drift", "--detailed-exitcode")
             require_same(self.expected, self.live.listing(), "adopting has changed objects")
             job.push("Adopt what exists")
 
@@ -187,6 +188,7 @@ class Adoption:
                     # The emulator drops the tags in a bucket's create, so they take an update.
                     self.in_stack(job, stack, "apply", "--yes").shows("   1 to update", "~ TFAWS::S3::Bucket ")
                 self.in_stack(job, stack, "plan", "--detailed-exitcode")
+                job.formwork(stack, "drift", "--detailed-exitcode")
             left_out = [*UNLISTABLE, "Lambda::Function"]
             expected = [line for line in self.expected if line.partition(" ")[0] not in left_out]
             require_same(expected, self.spare.listing(), "the copy differs")

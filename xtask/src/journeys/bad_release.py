@@ -126,18 +126,22 @@ class Service:
             job.push("Add the service")
             job.formwork(".", "init", "--create-state")
             job.formwork(".", "apply", "--yes", "--environment", "dev")
+            require_no_drift(job, "dev")
             self.sites["dev"].migrate()
 
     def deploy(self) -> None:
         with self.job("Deploy it to prod, relabel the role, and make a good release") as job:
             job.formwork(".", "apply", "--yes", *PROD)
+            require_no_drift(job)
             self.prod.migrate()
             job.edit("main.pkl", 'label = "user"', 'label = "app"; alias = "user"')
             job.push("Relabel the role")
             job.formwork(".", "apply", "--yes", *PROD)
+            require_no_drift(job)
             job.edit("main.pkl", '; alias = "user"', "; connectionLimit = 20")
             job.push("Limit the connections")
             job.formwork(".", "apply", "--yes", *PROD)
+            require_no_drift(job)
             self.good = self.prod.listing()
             self.good_commit = run("git", "rev-parse", "HEAD", directory=job.clone).stdout.strip()
             self.good_operation = re.findall(r"op_\w+", job.formwork(".", "history", *PROD).stdout)[0]
@@ -165,6 +169,7 @@ class Service:
             planned_code = self.prod.digest(job.clone / "build/api.zip")
         with self.job("Its saved plan applies in a fresh clone, but the release is bad") as job:
             job.formwork(".", "apply", "--plan", saved, "--yes", *PROD)
+            require_no_drift(job)
             require(self.prod.code() == planned_code, "the function has other code than was planned")
             require(self.prod.differences(self.good) == set(self.good), "the release has not changed everything")
             require(not self.prod.logs_in(self.prod.url()), "the bad URL logs in")
@@ -184,6 +189,7 @@ class Service:
             job.push("Revert the release")
             output = job.formwork(".", "apply", "--yes", *PROD)
             output.shows("No changes")
+            require_no_drift(job)
             self.require_good_release(output)
 
     def rotate(self) -> None:
@@ -199,6 +205,7 @@ class Service:
             require(not self.prod.logs_in(self.good["url"]), "the earlier password still logs in")
             require(self.prod.differences(self.good) == {"url"}, "the rotation has changed more than the URL")
             job.formwork(".", "plan", "--detailed-exitcode", *PROD)
+            require_no_drift(job)
 
     def require_good_release(self, output: Output) -> None:
         different = self.prod.differences(self.good)
@@ -207,6 +214,10 @@ class Service:
 
     def require_login(self) -> None:
         require(self.prod.logs_in(self.prod.url()), "the application cannot read its tables with the published URL")
+
+
+def require_no_drift(job: Job, environment: str = "prod") -> None:
+    job.formwork(".", "drift", "--detailed-exitcode", "--environment", environment)
 
 
 def account_with_id(url: str, account_id: str) -> Account:

@@ -95,6 +95,9 @@ class MovingIn:
             require(job.variables[name] not in output.stdout + output.stderr, f"the output has the value of {name}")
         return output
 
+    def require_no_drift(self, job: Job, stage: Stage, warns: tuple[str, ...] = ()) -> None:
+        self.formwork(job, stage, "drift", "--detailed-exitcode", warns=warns)
+
     def apply_twin(self, job: Job, stages: list[Stage], *words: str) -> None:
         """Gives the twin the code of a clone, and applies it."""
         own = shutil.ignore_patterns(".git", ".terraform*", ".formwork*", "backend.tf", "build")
@@ -187,6 +190,7 @@ class MovingIn:
             warns = tuple(text for edit in edits for text in edit.warns)
             for stage in self.stages:
                 self.formwork(job, stage, "apply", "--yes", warns=warns).shows(*(edits[0].shows if len(edits) == 1 else ()))
+                self.require_no_drift(job, stage, warns)
             self.compare()
             job.push(title)
 
@@ -213,6 +217,7 @@ class MovingIn:
             job.push("Greet those who return")
         with self.job("Apply in the next") as job:
             self.formwork(job, self.prod, "apply", "--plan", plan, "--yes")
+            self.require_no_drift(job, self.prod)
             self.apply_twin(job, [self.prod])
             self.compare()
 
@@ -228,6 +233,7 @@ class MovingIn:
             job.push("Migrate")
         with self.job("Continue it") as job:
             self.formwork(job, self.prod, "apply", "--yes")
+            self.require_no_drift(job, self.prod)
             self.apply_twin(job, [self.prod])
             self.compare()
 
@@ -247,6 +253,7 @@ class MovingIn:
             job.push("Describe the mount")
         with self.job("Undo that change") as job:
             self.formwork(job, self.prod, "apply", "--yes", "--force=module.audit.vault_policy.audit", warns=("drift",))
+            self.require_no_drift(job, self.prod)
             self.apply_twin(job, [self.prod])
             self.compare()
 
