@@ -75,9 +75,9 @@ impl BucketSweep {
         write_project(stage, site.project.path())?;
         let cloud = site.project.path().join("cloud");
         slow_down(&cloud, None)?;
-        site.output(&stage.home()?, &["init", "--create-state"])?;
-
         let clients: Vec<_> = (0..WRITERS).map(|number| Client { number, ..Client::default() }).collect();
+        site.create_state(&clients[0])?;
+
         let work = |client| {
             let worked = Writer::new(site, client).and_then(Writer::work);
             // The other writers then end too.
@@ -132,6 +132,16 @@ impl Site<'_> {
     /// Runs a command without faults, which must succeed.
     fn output(&self, home: &TempDir, arguments: &[&str]) -> io::Result<String> {
         output_of(self.command(home, self.minio.port()).args(arguments)).map_err(io::Error::other)
+    }
+
+    /// Creates the state and applies a client's first round, since only one operation at a time may create the shared target.
+    fn create_state(&self, first: &Client) -> io::Result<()> {
+        let home = self.stage.home()?;
+        self.output(&home, &["init", "--create-state"])?;
+        first.declare_round(self.project.path())?;
+        self.output(&home, &["apply", &first.file(), "--yes"])?;
+        first.applied.fetch_add(1, SeqCst);
+        Ok(())
     }
 
     /// Checks that the history has each operation of the provider's log once, and that all have succeeded. Returns their number.

@@ -13,7 +13,7 @@ use std::{fs, io, thread};
 use tempfile::TempDir;
 
 /// The codes of the errors that a long pause may cause.
-const AFTER_A_PAUSE: [&str; 1] = ["STATE_UNAVAILABLE"];
+const AFTER_A_PAUSE: [&str; 1] = ["REQUEST_TIMEOUT"];
 
 pub(super) struct Writer<'w> {
     site: &'w Site<'w>,
