@@ -79,7 +79,7 @@ impl OperatorError {
                     "set `FORMWORK_DATA_DIR` and `FORMWORK_DATABASE_URL` as the server has them"
                 }
                 AdminError::NotEmpty(_) => {
-                    "restore into a new `FORMWORK_DATA_DIR`, or set `FORMWORK_DATABASE_URL` to an empty database"
+                    "restore into a new `FORMWORK_DATA_DIR`, or set `FORMWORK_DATABASE_URL` to an empty database or prefix"
                 }
                 AdminError::NotLater => "back up the ledger that you are replacing, and name that file",
                 AdminError::Damaged(_) => "copy the file again, or use an earlier backup",

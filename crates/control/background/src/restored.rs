@@ -121,7 +121,7 @@ impl RestoredWork {
     pub fn paused(&self) -> BoxFuture<'_, Result<Vec<PausedWork>, ControlError>> {
         Box::pin(async move {
             let job = Box::new(|tx: &mut dyn DomainTx| Ok(json!(resumable(tx)?)));
-            decoded(self.store.domain(None, None, job).await?)
+            decoded(self.store.dry_run(job).await?)
         })
     }
 
@@ -182,7 +182,7 @@ pub fn pause_restored<'a>(
         let with_generators = match record.map(|record| record.doc.stage) {
             None | Some(RestoreStage::Settled) => return Ok(Vec::new()),
             Some(RestoreStage::Unpaused) => stacks::with_generators(&*store.reader()).await?,
-            Some(RestoreStage::Paused) => Vec::new(),
+            Some(RestoreStage::Paused) => return still_paused(store).await,
         };
         let key = key.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -199,14 +199,29 @@ pub fn pause_restored<'a>(
                 records::pause(tx, &key)?;
                 forget_outages(tx)?;
             }
-            let all = paused(tx)?;
-            if all.is_empty() {
-                advance(tx, RestoreStage::Paused, RestoreStage::Settled)?;
-            }
-            Ok(json!(all))
+            list_or_settle(tx)
         });
         decoded(store.domain(None, None, job).await?)
     })
+}
+
+/// Lists the paused work without a write, for which this process may have no permission.
+async fn still_paused(store: &dyn Store) -> Result<Vec<PausedWork>, ControlError> {
+    let all: Vec<PausedWork> = decoded(store.dry_run(Box::new(list_or_settle)).await?)?;
+    if all.is_empty() {
+        // It only saves later processes the search, so a failure is left to the next one.
+        drop(store.domain(None, None, Box::new(list_or_settle)).await);
+    }
+    Ok(all)
+}
+
+/// Lists the paused work, and ends the restore if there is none.
+fn list_or_settle(tx: &mut dyn DomainTx) -> Result<Json, DomainError> {
+    let all = paused(tx)?;
+    if all.is_empty() {
+        advance(tx, RestoreStage::Paused, RestoreStage::Settled)?;
+    }
+    Ok(json!(all))
 }
 
 /// Moves the store's restore from one stage to the next. Returns whether it was at the first.

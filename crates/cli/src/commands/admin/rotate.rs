@@ -74,7 +74,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
     }
     print(&format!(
         "Replaced the instance key {id} with {}, and encrypted {} for it.\n{next}\n\
-         Give the new key to every server, and take a new backup. Users must log in again.",
+         Give the new key to every server, colleague and CI job that opens this state, and take a new backup. Users must log in again.",
         new.id(),
         counted(count, "value"),
     ));

@@ -58,6 +58,9 @@ fn a_team_shares_an_encrypted_state_in_two_steps() {
     // A job on a new machine, which may only read.
     let mut job = machine(&url);
     job.set("FORMWORK_DATABASE_URL", &url);
+    let forma = fs::read_to_string(home.path().join("site/main.pkl")).expect("written");
+    let site = format!("\"{}\"", home.path().join("site").display());
+    job.write("site/main.pkl", forma.replace("paths.directoryOf(read(\"PklProject\"))", &site));
     front.script(|line| if line.starts_with("GET") { Fault::None } else { Fault::Refuse(403) });
     says(&job, "init --create-state", 0, "has a state already");
     says(&job, "output text", 1, "FORMWORK_INSTANCE_KEY");
@@ -95,6 +98,10 @@ fn a_state_moves_among_sqlite_a_bucket_and_postgresql_and_gets_a_new_key() {
     let home = machine(&url);
     let named = fs::read(home.path().join("site/formwork.json")).expect("written");
     home.write("site/formwork.json", r#"{"id": "site-1"}"#);
+    let forma = fs::read_to_string(home.path().join("site/main.pkl")).expect("written");
+    let with_policy =
+        "new formae.Stack { policies { new formae.AutoReconcilePolicy { interval = 1.h } }; label";
+    home.write("site/main.pkl", forma.replace("new formae.Stack { label", with_policy));
     run(&home, "apply --yes").ok();
     run(&home, "admin backup first.backup").ok();
     home.write("site/formwork.json", named);
@@ -102,7 +109,14 @@ fn a_state_moves_among_sqlite_a_bucket_and_postgresql_and_gets_a_new_key() {
     says(&home, "plan", 1, "admin restore state.backup");
     let restore = format!("admin restore first.backup --key-file {}/instance.key", home.data().display());
     says(&home, &restore, 0, "Restored into `s3://state/site");
+    let before = minio.files().join("site/log").read_dir().expect("listed").count();
+    says(&home, "list-paused-automation", 0, "site-main");
     run(&home, "plan --detailed-exitcode").ok();
+    assert_eq!(
+        minio.files().join("site/log").read_dir().expect("listed").count(),
+        before,
+        "a read has written"
+    );
     says(&home, &restore, 1, "not empty");
 
     let old = key_of(&home);

@@ -105,13 +105,13 @@ impl SessionError {
             Self::Key(error) => error.hint(),
             Self::UnlockedPlugin { .. } => Some(super::schema::OTHER_ARCHIVE_HINT.to_owned()),
             Self::KeyLost { .. } => Some(
-                "restore the file from your backup, with mode 600, or set `FORMWORK_INSTANCE_KEY` to its contents; to \
-                 start again without the stored data, use another `FORMWORK_DATA_DIR` and an empty database"
+                "restore the file from your backup or get it from a colleague, with mode 600, or set \
+                 `FORMWORK_INSTANCE_KEY` to its contents; to start again without the stored data, use another `FORMWORK_DATA_DIR` and an empty database"
                     .to_owned(),
             ),
             Self::WrongKey { .. } => Some(
                 "all processes that share a store need the same key: copy the key file from the process that created \
-                 the store, or set `FORMWORK_INSTANCE_KEY` to its contents"
+                 the store or last rotated its key, or set `FORMWORK_INSTANCE_KEY` to its contents"
                     .to_owned(),
             ),
             Self::Incomplete(Incomplete::Missing { .. }) => Some(

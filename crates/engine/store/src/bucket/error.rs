@@ -45,7 +45,7 @@ pub(super) enum BucketError {
     Damaged(String),
     #[error("the object `{0}` does not continue the entry before it. {REPAIR}")]
     OutOfOrder(Name),
-    #[error("the object `{0}` was pruned, and the snapshot that replaced it is missing. {REPAIR}")]
+    #[error("the newest object in `snapshots/` is missing, which has replaced `{0}`. {REPAIR}")]
     NoSnapshot(Name),
     #[error("the object `{0}` was written by a newer version of Formwork. Upgrade Formwork")]
     Newer(Name),

@@ -38,11 +38,7 @@ fn a_missing_or_damaged_object_is_named() {
         if name.starts_with("log") {
             assert_refused(&machine, name, "is missing");
         } else {
-            assert_refused(
-                &machine.other(),
-                &entry(1),
-                "was pruned, and the snapshot that replaced it is missing",
-            );
+            assert_refused(&machine.other(), "snapshots/", "is missing");
         }
         objects.put(name, whole);
     }
