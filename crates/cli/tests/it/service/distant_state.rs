@@ -52,3 +52,24 @@ fn a_command_on_a_hundred_files_makes_few_round_trips() {
         assert_eq!(root.path().read_dir().expect("it exists").count(), files, "{line}");
     }
 }
+
+/// A write would wait for the lock of the database.
+#[test]
+fn a_command_that_only_reads_writes_nothing_from_a_new_data_directory() {
+    let Some(postgres) = DistantPostgres::start(Duration::ZERO).expect("it starts") else { return };
+    let root = tempfile::tempdir().expect("a directory");
+    let mut home = Home::new();
+    home.write("main.pkl", FORMA.replace("99", "1").replace("ROOT", &root.path().to_string_lossy()));
+    home.run(&["init"]).ok();
+    home.set("FORMWORK_DATABASE_URL", postgres.url("postgres"));
+    home.set("FORMWORK_INSTANCE_KEY", "ab".repeat(32));
+    home.run(&["apply", "--yes"]).ok();
+
+    let reject_writes = "ALTER TABLE formwork.objects ADD CHECK (false) NOT VALID";
+    postgres.server().execute("postgres", reject_writes).expect("the table exists");
+    let job = tempfile::tempdir().expect("a directory");
+    home.set("FORMWORK_DATA_DIR", job.path().join("data").to_string_lossy());
+    home.run(&["plan", "--detailed-exitcode"]).ok();
+    home.run(&["state", "list"]).ok();
+    home.run(&["history"]).ok();
+}
