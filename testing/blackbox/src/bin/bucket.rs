@@ -1,6 +1,6 @@
 //! Four writers on one bucket, with kills, pauses and failed requests.
 
-use formwork_blackbox::{BucketReport, BucketSweep, Stage};
+use formwork_blackbox::{BucketReport, BucketSweep, Fleet, Stage};
 use formwork_rig::Minio;
 use std::io;
 use std::path::Path;
@@ -49,9 +49,9 @@ fn options<'a>(arguments: &[&'a str]) -> Option<Options<'a>> {
     Some(Options { formwork: formwork?, plugin: plugin?, sweep })
 }
 
-/// Runs the writers with the fake cloud's plugin and a new bucket. A call may outlast the longest pause.
+/// Runs the writers with the fake cloud's plugin and a new bucket.
 fn play(options: &Options<'_>) -> io::Result<BucketReport> {
-    let plugin = format!("env FAKE_CLOUD_TIMEOUT_MILLIS=120000 '{}'", options.plugin);
+    let plugin = format!("{} '{}'", Fleet::PLUGIN_PREFIX, options.plugin);
     let stage = Stage::set(options.formwork, &plugin).map_err(io::Error::other)?;
     options.sweep.run(&stage, &Minio::start().map_err(io::Error::other)?)
 }

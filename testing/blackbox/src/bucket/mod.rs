@@ -144,7 +144,7 @@ impl Site<'_> {
         Ok(())
     }
 
-    /// Checks that the history has each operation of the provider's log once, and that all have succeeded. Returns their number.
+    /// Checks that the history has each operation of the provider's log once, and that none is open or failed. Returns their number.
     fn check_history(&self, home: &TempDir, log: &[Line]) -> io::Result<usize> {
         let mut operations: Vec<String> = Vec::new();
         loop {
@@ -152,7 +152,9 @@ impl Site<'_> {
             arguments.extend(operations.last().into_iter().flat_map(|last| ["--before", last]));
             let page: Json = serde_json::from_str(&self.output(home, &arguments)?)?;
             for operation in page["Commands"].as_array().into_iter().flatten() {
-                ensure(operation["State"] == "Success", || format!("it has not succeeded: {operation:#}"))?;
+                // An operation that was interrupted is settled, which counts as a cancel.
+                let has_ended = operation["State"] == "Success" || operation["State"] == "Canceled";
+                ensure(has_ended, || format!("an operation has failed or is still open: {operation:#}"))?;
                 operations.extend(operation["CommandId"].as_str().map(str::to_owned));
             }
             if page["More"] != true {

@@ -5,15 +5,13 @@ use super::faults::{Hit, Kind, Observer};
 use crate::fleet::{Client, PATIENCE, ensure};
 use formwork_rig::{Fault, Front};
 use rustix::process::{Pid, Signal, kill_process};
+use std::fmt::Write as _;
 use std::process::{Child, ExitStatus, Stdio};
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 use tempfile::TempDir;
-
-/// The codes of the errors that a long pause may cause.
-const AFTER_A_PAUSE: [&str; 1] = ["REQUEST_TIMEOUT"];
 
 pub(super) struct Writer<'w> {
     site: &'w Site<'w>,
@@ -23,6 +21,8 @@ pub(super) struct Writer<'w> {
     incoming: mpsc::Receiver<Hit>,
     /// All faults that its commands have had.
     suffered: Vec<Hit>,
+    /// The faults and the output of each command of this round.
+    transcript: String,
 }
 
 impl<'w> Writer<'w> {
@@ -35,13 +35,22 @@ impl<'w> Writer<'w> {
             let Some(hit) = super::lock(&schedule).next(observer.classify(line)) else { return Fault::None };
             hits.send(hit).map_or(Fault::None, |()| hit.fate)
         });
-        Ok(Self { site, client, home: site.stage.home()?, front, incoming, suffered: Vec::new() })
+        Ok(Self {
+            site,
+            client,
+            home: site.stage.home()?,
+            front,
+            incoming,
+            suffered: Vec::new(),
+            transcript: String::new(),
+        })
     }
 
     /// Applies round after round until no fault is left. Returns those that it has had.
     pub(super) fn work(mut self) -> io::Result<Vec<Hit>> {
         while super::lock(&self.site.schedule).remaining > 0 {
             self.client.declare_round(self.site.project.path())?;
+            self.transcript.clear();
             while !self.apply()? {
                 self.client.repeated.fetch_add(1, SeqCst);
             }
@@ -56,6 +65,10 @@ impl<'w> Writer<'w> {
         let output = fs::File::create(&log)?;
         let mut command = self.site.command(&self.home, self.front.port());
         command.args(["apply", &self.client.file(), "--yes"]);
+        if !self.transcript.is_empty() {
+            // Once the lease of the earlier command has expired, another writer may be settling its operation.
+            command.args(["--lock-timeout", "2m"]);
+        }
         let mut child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()?;
         let earlier = self.suffered.len();
         let ended = self.disturb(&mut child);
@@ -66,14 +79,20 @@ impl<'w> Writer<'w> {
         let printed = fs::read_to_string(log)?;
         let hits = &self.suffered[earlier..];
         let may_fail = |hit: &Hit| match hit.kind {
-            Kind::Kill => true,
-            Kind::LongPause | Kind::PausePastLease => AFTER_A_PAUSE.iter().any(|code| printed.contains(code)),
+            Kind::Kill | Kind::PausePastLease => true,
+            Kind::LongPause => printed.contains("REQUEST_TIMEOUT"),
             _ => false,
         };
         let has_succeeded = ended.as_ref().is_ok_and(ExitStatus::success);
         let is_excused = ended.is_ok() && hits.iter().any(may_fail);
+        let ending = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
+        let _ = write!(
+            self.transcript,
+            "\n$ formwork apply {}, with {hits:?}\n{printed}({ending})\n",
+            self.client.file()
+        );
         ensure((has_succeeded || is_excused) && !printed.contains("panicked"), || {
-            format!("the apply of {} ended with {ended:?} after {hits:#?}:\n{printed}", self.client.file())
+            format!("the last of these commands must not have failed:\n{}", self.transcript)
         })?;
         Ok(has_succeeded)
     }
