@@ -64,7 +64,7 @@ async fn a_connection_string_and_a_nested_write_only_string_are_encrypted_and_th
     world.apply(declared("old")).await.unwrap();
     let targets = target_stack(&world.project);
     let migrate = move |tables: &mut dyn Tables| reveal_and_migrate(tables, &targets);
-    store.write(Write { doing: "migrating", stacks: Vec::new() }, migrate).await.unwrap();
+    store.write(Write { doing: "migrating", stacks: Vec::new(), is_dry_run: false }, migrate).await.unwrap();
 
     let applied = world.control.formae.apply(&world.admin, world.request(declared("old"))).await.unwrap();
     assert!(applied.operation.is_none());

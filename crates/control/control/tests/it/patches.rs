@@ -115,7 +115,10 @@ async fn the_migration_marks_an_object_that_a_patch_created() {
     let world = World::over(store.clone(), Arc::new(formwork_engine::SystemClock), Cloud::default()).await;
     world.apply(forma("a", 1)).await.unwrap();
     patch(&world, forma("a", 2)).await;
-    store.write(Write { doing: "migrating", stacks: Vec::new() }, migrate_without_marks).await.unwrap();
+    store
+        .write(Write { doing: "migrating", stacks: Vec::new(), is_dry_run: false }, migrate_without_marks)
+        .await
+        .unwrap();
     let refused = world.apply(forma("a", 1)).await.unwrap_err();
     let messages: Vec<_> = refused.diagnostics.iter().map(|diagnostic| diagnostic.message.as_str()).collect();
     assert_eq!(messages, ["`a1` was added by a patch, and the forma does not declare it"]);

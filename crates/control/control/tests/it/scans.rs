@@ -183,7 +183,7 @@ async fn the_migration_gives_an_earlier_record_the_form_of_a_new_one() {
         tables.update_object(&earlier)?;
         Migration.convert_object(tables, &InstanceKey::from_bytes([3; 32]), earlier)
     };
-    store.write(Write { doing: "migrating", stacks: Vec::new() }, migrate).await.unwrap();
+    store.write(Write { doing: "migrating", stacks: Vec::new(), is_dry_run: false }, migrate).await.unwrap();
     assert!(Migration.object_types().contains(&FOUND));
     assert_eq!(records(&store).await[0].doc, present.doc);
 }

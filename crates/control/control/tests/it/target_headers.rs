@@ -44,7 +44,7 @@ async fn reveal(world: &World, store: &MemStore) {
         }
         tables.update_row(&row, RowPlacement::Kept)
     };
-    store.write(Write { doing: "revealing", stacks: Vec::new() }, write).await.unwrap();
+    store.write(Write { doing: "revealing", stacks: Vec::new(), is_dry_run: false }, write).await.unwrap();
 }
 
 async fn migrate(world: &World, store: &MemStore) {
@@ -55,7 +55,7 @@ async fn migrate(world: &World, store: &MemStore) {
         assert!(concealment.conceal_row(tables, &mut row)?);
         tables.update_row(&row, RowPlacement::Kept)
     };
-    store.write(Write { doing: "migrating", stacks: Vec::new() }, write).await.unwrap();
+    store.write(Write { doing: "migrating", stacks: Vec::new(), is_dry_run: false }, write).await.unwrap();
 }
 
 #[tokio::test]
