@@ -8,7 +8,7 @@ use formwork_store::contract::given::{
     begin, begun, deleted, deleting, entry, event, live, object, row, seen, succeeded,
 };
 use formwork_store::{
-    Begin, DomainJob, DomainTx, PostgresStore, SqliteOptions, SqliteStore, Store, StoreError, Unit,
+    Begin, DomainJob, DomainTx, Obstacle, PostgresStore, SqliteOptions, SqliteStore, Store, StoreError, Unit,
 };
 use futures_util::future::{join_all, try_join_all};
 use std::sync::mpsc;
@@ -146,7 +146,8 @@ async fn a_locked_file_is_read_and_its_second_writer_names_the_lock() {
     while_locked(&open().unwrap(), async {
         let second = open()?;
         let refused = second.domain(None, None, inserting("x")).await.unwrap_err();
-        assert!(format!("{refused:?}").contains("Locked"), "{refused:?}");
+        let message = Obstacle::behind(&refused).map(ToString::to_string);
+        assert!(message.is_some_and(|message| message.contains("holds the lock")), "{refused:?}");
         second.reader().object("x").await.map(drop)
     })
     .await;
