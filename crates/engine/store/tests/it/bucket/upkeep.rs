@@ -49,7 +49,8 @@ fn a_long_log_opens_in_three_serial_requests_and_keeps_every_name() {
     assert_eq!(objects.names("log"), (1..=152).map(entry).collect::<Vec<_>>());
     assert!((1..=135).all(|number| objects.get(&entry(number)).len() < 200), "an entry was not pruned");
 
-    let (mut distant, front) = machine.behind_front(Duration::from_millis(30));
+    // So distant that requests which are sent together overlap on a busy machine too.
+    let (mut distant, front) = machine.behind_front(Duration::from_secs(1));
     distant.options.max_lag = Duration::from_hours(1);
     front.script(|line| if line.starts_with("GET") { Fault::None } else { Fault::Refuse(403) });
     let expected = ids(&distant.open());

@@ -15,6 +15,7 @@ fn four_writers_lose_and_double_no_commit_when_requests_fail() {
     let Some(first) = Machine::first() else { return };
     drop(first.open());
     thread::scope(|scope| {
+        let mut writers = Vec::new();
         for writer in 0..4_usize {
             let (machine, front) = first.behind_front(Duration::ZERO);
             let faults = [Fault::LoseResponse, Fault::FailAfter, Fault::Refuse(500)];
@@ -23,13 +24,16 @@ fn four_writers_lose_and_double_no_commit_when_requests_fail() {
                 requests += 1;
                 if requests % 7 == 0 { faults[requests / 7 % 3] } else { Fault::None }
             });
-            scope.spawn(move || {
+            writers.push(scope.spawn(move || {
                 let store = machine.open();
                 for commit in 0..12 {
                     insert(&store, &format!("{writer}-{commit:02}")).unwrap();
                 }
-            });
+                (store, machine)
+            }));
         }
+        // All close at the end, since pruning would leave a slow writer in doubt about its lost answer.
+        drop(writers.into_iter().map(|writer| writer.join().unwrap()).collect::<Vec<_>>());
     });
     let mut stored = ids(&first.open());
     // A stable sort, which keeps the order of each writer's commits.
