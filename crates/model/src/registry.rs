@@ -263,6 +263,8 @@ macro_rules! with_error_codes {
             RateLimited = "RATE_LIMITED" status 429;
             /// A sealed value cannot be opened with this instance key.
             SecretNotDecryptable = "SECRET_NOT_DECRYPTABLE" status 500;
+            /// The bucket of the state refuses this process, or its objects cannot be read.
+            StateUnusable = "STATE_UNUSABLE" status 500;
             /// A failure that carried no code of its own.
             Unknown = "UNKNOWN" status 500;
             /// A fault of ours.

@@ -32,7 +32,7 @@ class Bucket:
         bucket = f"arn:aws:s3:::{self.name}"
         state = f"{bucket}/{PREFIX}"
         statements: list[dict[str, object]] = [
-            {"Action": "s3:ListBucket", "Resource": bucket, "Condition": {"StringLike": {"s3:prefix": f"{PREFIX}/*"}}},
+            {"Action": "s3:ListBucket", "Resource": bucket},
             {"Action": "s3:GetObject", "Resource": f"{state}/*"},
         ]
         if may_write:

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 /// The id of a store's first such token. All later ones have a suffix.
 pub(crate) const ADMIN: &str = "token_local_admin";
+/// The actor of a process that has only read the store, and so has not registered its directory's token. No record has this id.
+pub const UNREGISTERED: &str = "token_local_admin_unregistered";
 /// How many tokens are read at a time.
 const BATCH: usize = 500;
 

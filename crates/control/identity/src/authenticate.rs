@@ -4,7 +4,7 @@
 //! identity provider's users or CI jobs. A data directory's token is the local admin credential.
 
 use crate::IdentityError::{self, InvalidToken};
-use crate::admin_token::ADMIN;
+use crate::admin_token::UNREGISTERED;
 use crate::attempts::Attempts;
 use crate::chain::{Credential, Limits, ORPHANED, Owner, Rejection, Standing};
 use crate::logins::{self, LoginRecord, Proof};
@@ -135,7 +135,7 @@ impl Authenticator {
         } else if let Some(token) = self.token_of(bearer).await? {
             self.principal_of(Credential::Token(token), now).await?
         } else if self.unregistered_token.get() == Some(&self.token_digest(bearer)) {
-            principal(&ActorId::from(ADMIN), Role::Admin, Layer::Admin, Limits::default())
+            principal(&ActorId::from(UNREGISTERED), Role::Admin, Layer::Admin, Limits::default())
         } else {
             let key = self.directory.find_api_key(bearer).await?.ok_or(InvalidToken)?;
             self.principal_of(Credential::Key(key), now).await?

@@ -133,23 +133,22 @@ impl ControlError {
 
     /// An internal error with its cause, unless the store is unavailable or has said what is in its way.
     fn internal(message: &str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
-        let unavailable = |message: &str| {
+        let obstacle = Obstacle::behind(&source).map(|obstacle| obstacle.message.as_str());
+        let error = if Unavailable::caused(&source) {
+            let cause = obstacle.unwrap_or("The database that stores the state is unavailable");
+            let message =
+                format!("{cause}. Try again later; a change that was requested may still take effect.");
             Self::new(ErrorCode::StateUnavailable, message)
                 .with_meta(serde_json::json!({ "unavailable": "database" }))
-        };
-        match Obstacle::behind(&source) {
-            Some(Obstacle { message, is_denied: true }) => return Self::new(ErrorCode::Forbidden, message),
-            Some(Obstacle { message, .. }) => return unavailable(message),
-            None => {}
-        }
-        let error = if Unavailable::caused(&source) {
-            unavailable(
-                "The database that stores the state is unavailable. Try again later; a change that was requested may \
-                 still take effect.",
-            )
+        } else if let Some(message) = obstacle {
+            Self::new(ErrorCode::StateUnusable, message)
         } else {
             Self::new(ErrorCode::InternalError, message)
         };
+        // The causes of an obstacle add nothing to its message.
+        if obstacle.is_some() {
+            return error;
+        }
         Self { source: Some(Box::new(source)), ..error }
     }
 }

@@ -100,7 +100,8 @@ pub trait Store: Send + Sync + 'static {
     /// [`StoreError`].
     async fn observe(&self, observations: Vec<ObservationWrite>) -> Result<usize, StoreError>;
 
-    /// Appends an audit record that belongs to no other write, such as a denial.
+    /// Appends an audit record that belongs to no other write, such as a denial. A process that may only read its
+    /// bucket appends none.
     ///
     /// # Errors
     /// [`StoreError`].

@@ -109,7 +109,7 @@ pub struct Obstacle {
 impl Obstacle {
     /// A writer has given up waiting for another one.
     pub fn locked() -> Self {
-        let message = "another process holds the lock of the database; try again when it has finished";
+        let message = "another process holds the lock of the database";
         Self { message: message.to_owned(), is_denied: false }
     }
 

@@ -7,7 +7,7 @@ use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{
     Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
 };
-use crate::{Clock, Obstacle, StoreError, SystemClock};
+use crate::{Clock, Obstacle, StoreError, SystemClock, Unavailable};
 use formwork_core_model::Timestamp;
 use formwork_store_core::backend::StoreResult;
 use rusqlite::config::DbConfig;
@@ -81,17 +81,6 @@ impl SqliteStore {
     /// [`Incomplete`].
     pub fn check_files(path: &Path, was_used: bool) -> Result<(), Incomplete> {
         generation::check(path, was_used)
-    }
-
-    /// Rewrites the file without its free space, and so without the remains of deleted records. Other writers wait
-    /// meanwhile, so no server should be using the store.
-    ///
-    /// # Errors
-    /// [`StoreError::Fault`]; the store is unchanged then.
-    pub fn vacuum(path: &Path) -> Result<(), StoreError> {
-        let writer = SqliteConnection::open(path, Role::Writer, &SqliteOptions::default())?;
-        let statements = "VACUUM; PRAGMA wal_checkpoint(TRUNCATE)";
-        writer.connection.execute_batch(statements).map_err(|error| fault("compacting its file", error))
     }
 }
 
@@ -309,7 +298,9 @@ impl Connection for SqliteConnection {
         self.spoiled = false;
         self.connection.prepare_cached(statement).and_then(|mut statement| statement.raw_execute()).map_err(
             |error| match error.sqlite_error_code() {
-                Some(rusqlite::ErrorCode::DatabaseBusy) => fault(doing, Obstacle::locked()),
+                Some(rusqlite::ErrorCode::DatabaseBusy) => {
+                    fault(doing, Unavailable(Box::new(Obstacle::locked())))
+                }
                 _ => fault(doing, error),
             },
         )?;

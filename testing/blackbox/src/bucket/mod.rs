@@ -20,6 +20,8 @@ use tempfile::TempDir;
 use writer::Writer;
 
 const WRITERS: usize = 4;
+/// The number of faults among which some must silence a writer in its turn.
+const FULL_SIZE: usize = 200;
 
 /// The size of a run.
 #[derive(Clone, Copy, Debug)]
@@ -106,6 +108,11 @@ impl BucketSweep {
             *faults.entry(hit.kind).or_default() += 1;
         }
         let schedule = lock(&site.schedule);
+        if self.faults >= FULL_SIZE && schedule.fenced.is_empty() {
+            return Err(io::Error::other(
+                "no turn was fenced, so the run shows nothing about silent writers",
+            ));
+        }
         Ok(BucketReport {
             faults,
             fenced: schedule.fenced.len(),

@@ -8,7 +8,6 @@ use formwork_client::session::stores;
 use formwork_config::{Database, Settings};
 use formwork_platform::PlatformDeletionRules;
 use formwork_platform::pruning::{DELIVERY, FIRING, USAGE_EVENT};
-use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, Prune, Pruned};
 
 /// Deletes the history that is older than the given age, or only counts it, and then shrinks a SQLite file if it can.
@@ -50,13 +49,14 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
         ]);
     }
     print(&format!("{} {}.", if dry_run { "Would delete" } else { "Deleted" }, parts.join(", ")));
-    let Database::Sqlite(path) = &settings.database else { return Ok(()) };
-    if dry_run || pruned == Pruned::default() {
+    if !matches!(settings.database, Database::Sqlite(_)) || dry_run || pruned == Pruned::default() {
         return Ok(());
     }
     // Only a vacuum shrinks the SQLite file, and it needs the ledger to itself.
     match try_lock(settings)? {
-        Ok(_lock) => SqliteStore::vacuum(path).map_err(|error| failed(error.into()))?,
+        Ok(_lock) => stores::ledger(settings, Access::Write)?
+            .and_then(|mut ledger| ledger.erase_remains())
+            .map_err(&failed)?,
         Err(_) => print("The ledger is in use, so its file keeps its size; new records reuse the space."),
     }
     Ok(())

@@ -104,6 +104,16 @@ fn a_copied_value_is_printed_as_by_helm_and_the_plan_names_its_secret() {
 }
 
 #[test]
+fn a_machine_that_has_only_read_a_shared_state_may_inspect_a_value() {
+    let Some(postgres) = formwork_rig::TestPostgres::shared() else { return };
+    let Some(shop) = with_chart(4, &using_their_value("upper $value")) else { return };
+    set_their_value(&shop, "canary");
+    shop.declare("chart = \"./own\"");
+    let planned = shop.project.home.run_with(&["plan"], &[("FORMWORK_DATABASE_URL", &postgres.fresh_url())]);
+    assert!(!planned.ok().shown().to_lowercase().contains("canary"));
+}
+
+#[test]
 fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     let Some(shop) = Shop::new(4) else { return };
     set_their_value(&shop, "user:canary@db");

@@ -91,6 +91,26 @@ fn a_team_shares_an_encrypted_state_in_two_steps() {
 }
 
 #[test]
+fn a_plan_is_saved_with_read_access_although_an_apply_was_interrupted() {
+    let Some(minio) = or_skip(Minio::start()) else { return };
+    let front = Front::start(minio.port(), Duration::ZERO).expect("it starts");
+    let url = Minio::state_url(front.port(), "site");
+    let home = machine(&url);
+    home.run(&["configure", "--database", &url]).ok();
+    run(&home, "init --create-state").ok();
+    run(&home, "apply --yes").ok();
+    // The credentials stop allowing writes once the operation has begun.
+    let mut commits = 0;
+    front.script(move |line| {
+        commits += usize::from(line.starts_with("PUT") && line.contains("/log/"));
+        if line.starts_with("GET") || commits < 2 { Fault::None } else { Fault::Refuse(403) }
+    });
+    run(&home, "apply --yes -p text=next").exits(1);
+    says(&home, "apply --yes -p text=next", 1, "refused to write an object");
+    says(&home, "plan --env other --out saved.plan", 0, "1 to create");
+}
+
+#[test]
 fn a_state_moves_among_sqlite_a_bucket_and_postgresql_and_gets_a_new_key() {
     let Some(minio) = or_skip(Minio::start()) else { return };
     let Some(postgres) = TestPostgres::shared() else { return };

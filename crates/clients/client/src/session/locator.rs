@@ -91,6 +91,10 @@ impl LocalServer {
         if self.need.may_write() { self.host() } else { None }
     }
 
+    pub(super) fn need(&self) -> Need {
+        self.need
+    }
+
     /// A client of the current server: this process if it is the server already, else the agent, else this process
     /// after it has opened the store.
     async fn client(&self) -> Result<Client, SessionError> {

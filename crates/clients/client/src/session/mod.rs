@@ -49,7 +49,7 @@ use crate::error::SessionError;
 use destination::Destination;
 use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_config::{Environment, Settings};
-use formwork_core_model::{OperationId, OperationKind, Secret};
+use formwork_core_model::{ErrorCode, OperationId, OperationKind, Secret};
 use locator::{LocalServer, Requests};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -368,7 +368,15 @@ impl Session {
         Box::pin(async move {
             let Server::Local(server) = &self.location else { return Ok(()) };
             let Some(host) = server.writing_host() else { return Ok(()) };
-            tokio::join!(host.resumer().catch_up(), host.purge()).0
+            match tokio::join!(host.resumer().catch_up(), host.purge()).0 {
+                // A job that only plans may have no permission to write to its bucket.
+                Err(SessionError::Control(error))
+                    if server.need() == Need::SavePlan && error.code == ErrorCode::StateUnusable =>
+                {
+                    Ok(())
+                }
+                caught_up => caught_up,
+            }
         })
     }
 

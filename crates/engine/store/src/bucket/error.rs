@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 pub(super) type BucketResult<T> = Result<T, BucketError>;
 
-const REPAIR: &str = "Restore the object's earlier version, or a backup into an empty prefix";
+const REPAIR: &str = "Restore the object's earlier version, or a backup into a new prefix";
 
 /// Why a bucket cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -65,11 +65,9 @@ pub(super) enum BucketError {
         file.display()
     )]
     Rewritten { name: Name, file: PathBuf },
-    #[error(
-        "this process was silent for too long, and another one has taken its turn to write. Run the command again"
-    )]
+    #[error("this process was silent for too long, and another one has taken its turn to write")]
     Fenced,
-    #[error("another process holds the lock of the bucket. Try again when it has finished")]
+    #[error("another process holds the lock of the bucket")]
     Locked,
     #[error("cannot use the local copy: {0}")]
     Sqlite(rusqlite::Error),

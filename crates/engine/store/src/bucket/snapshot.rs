@@ -43,7 +43,8 @@ impl Snapshot {
     /// Uploads it, prunes the entries that it replaces but for the `kept` newest, and deletes the older snapshots and the unused inputs.
     ///
     /// No entry is deleted, or a suspended writer could create it again and take that for a commit. The older snapshots
-    /// go last, so after a kill the oldest one still says where pruning has to start.
+    /// go last, so the oldest one says where pruning has to start. That misses entries if the pruning after the very first
+    /// snapshot was cut short, so an upload that is to keep none prunes the whole log.
     pub(super) fn upload(self, kept: u64) -> BucketResult<()> {
         let Self { service, key, number, content, inputs } = self;
         let snapshot = content.encrypt(&key, Name::Snapshot(number))?;
@@ -52,7 +53,10 @@ impl Snapshot {
             let (snapshots, unused) =
                 try_join(service.numbers(SNAPSHOTS, None), inputs::unused(&service, number, &inputs)).await?;
             service.put_stored(snapshot).await?;
-            let first = snapshots.iter().min().map_or(0, |oldest| oldest.saturating_sub(KEPT)) + 1;
+            let first = match snapshots.iter().min() {
+                Some(oldest) if kept > 0 => oldest.saturating_sub(KEPT) + 1,
+                _ => 1,
+            };
             let prune = async |entry| service.put_stored(pruned.encrypt(&key, Name::Entry(entry))?).await;
             all((first..=number.saturating_sub(kept)).map(prune)).await?;
             let older = snapshots.into_iter().filter(|other| *other < number);

@@ -7,7 +7,7 @@ use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::{ProjectId, TargetName};
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
 use formwork_forma_model::{Lookup, stack_id};
-use formwork_identity::{TokenRecord, tokens};
+use formwork_identity::{TokenRecord, admin_token, tokens};
 use formwork_services::error::ControlError;
 use formwork_store_core::Record as _;
 
@@ -57,6 +57,9 @@ impl DataLookups {
 
     /// Whether the caller has the data directory's own token, as without a server. The targets' credentials are then theirs.
     async fn owns_data_directory(&self, caller: &AuthorisedCaller) -> Result<bool, ControlError> {
+        if caller.actor.as_str() == admin_token::UNREGISTERED {
+            return Ok(true);
+        }
         let object = self.services.reader.object(caller.actor.as_str()).await?;
         let token = object.filter(|object| object.type_name == tokens::TYPE).map(TokenRecord::decode);
         Ok(caller.is_unlimited() && token.and_then(Result::ok).is_some_and(|token| token.is_local_admin()))

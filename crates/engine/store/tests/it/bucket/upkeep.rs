@@ -145,6 +145,38 @@ fn a_rotation_leaves_no_data_under_the_old_key_and_stops_its_processes() {
 }
 
 #[test]
+fn erasing_the_remains_prunes_the_entries_that_the_first_snapshot_has_left() {
+    let Some(first) = Machine::first() else { return };
+    let (machine, front) = first.behind_front(Duration::ZERO);
+    let store = machine.open();
+    for number in 0..20 {
+        insert(&store, &number.to_string()).unwrap();
+    }
+    front.script(|line| {
+        if line.starts_with("PUT") && line.contains("/log/") { Fault::Refuse(403) } else { Fault::None }
+    });
+    drop(store);
+    let objects = first.objects();
+    assert!(objects.names("snapshots").len() == 1 && objects.get(&entry(1)).len() > 200);
+    first.ledger(Access::Write).erase_remains().unwrap();
+    assert!(objects.names("log").iter().all(|name| objects.get(name).len() < 200));
+}
+
+#[test]
+fn an_audited_read_needs_only_read_access() {
+    let Some(first) = Machine::first() else { return };
+    let (machine, front) = first.behind_front(Duration::ZERO);
+    let store = machine.open();
+    front.script(|line| if line.starts_with("GET") { Fault::None } else { Fault::Refuse(403) });
+    RUNTIME.block_on(store.audit(given::audit("read", None))).unwrap();
+    front.script(|_| Fault::Refuse(301));
+    assert!(
+        RUNTIME.block_on(store.audit(given::audit("read", None))).is_err(),
+        "only a denial is passed over"
+    );
+}
+
+#[test]
 fn a_failed_snapshot_loses_nothing_and_the_next_one_does_its_work() {
     let Some(first) = Machine::first() else { return };
     drop(first.open());
