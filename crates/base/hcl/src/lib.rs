@@ -32,6 +32,7 @@ pub use hcl;
 pub use interface::{Call, Output, Requirement, Variable};
 pub use left_out::{INCLUDE_FILE, LeftOut, leave_out_private};
 pub use literal::{literal, to_json};
+pub use output_uses::{Steps, steps_of};
 pub use package::{File, Links, Package, is_leftover};
 pub use paths::{NamedPath, lexical};
 pub use private_files::{PrivateFile, ignored_by_git, is_state_or_plan, tracked_by_git};

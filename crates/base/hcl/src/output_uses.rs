@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_ALIASES: usize = 16;
 
 /// The names and keys of a reference. A computed key or a splat is `None`.
-type Steps = Vec<Option<String>>;
+pub type Steps = Vec<Option<String>>;
 
 /// The names of the outputs that a module selects from a block; `None` if it computes a name, or passes them on as a whole.
 pub(crate) fn used_outputs(configuration: &Configuration, read: &TopLevelBlock) -> Option<BTreeSet<String>> {
@@ -79,7 +79,8 @@ impl Visit for References {
     }
 }
 
-fn steps_of(expression: &Expression) -> Option<Steps> {
+/// The steps of an expression, if it is a reference.
+pub fn steps_of(expression: &Expression) -> Option<Steps> {
     let Expression::Traversal(traversal) = expression else { return None };
     let Expression::Variable(start) = &traversal.expr else { return None };
     let mut steps = vec![Some(start.as_str().to_owned())];

@@ -146,12 +146,17 @@ fn backend_in(settings: &TopLevelBlock, scope: &Scope<'_>) -> Option<(String, In
 }
 
 impl Configuration {
-    /// The type of a root's backend, and the settings for one workspace unless they are not constants.
-    pub fn own_state(&self, inputs: &Inputs, workspace: &str) -> (String, Option<StateConfig>) {
+    /// The type of the backend that a root declares, and its settings by name.
+    pub fn backend(&self, inputs: &Inputs) -> Option<(String, Inputs)> {
         let scope = Scope::new(self, Some(inputs));
         // An override file comes last, and wins.
-        let declared = self.of_kind("terraform").filter_map(|block| backend_in(block, &scope)).last();
-        let (backend, values) = declared.unwrap_or_else(|| (LOCAL_BACKEND.to_owned(), Inputs::new()));
+        self.of_kind("terraform").filter_map(|block| backend_in(block, &scope)).last()
+    }
+
+    /// The type of a root's backend, and the settings for one workspace unless they are not constants.
+    pub fn own_state(&self, inputs: &Inputs, workspace: &str) -> (String, Option<StateConfig>) {
+        let (backend, values) =
+            self.backend(inputs).unwrap_or_else(|| (LOCAL_BACKEND.to_owned(), Inputs::new()));
         let setting = |name: &str| values.get(name).cloned().unwrap_or(Some(Value::Null));
         let config = StateConfig::new(&backend, workspace, setting);
         (backend, config)

@@ -1,7 +1,9 @@
-//! `--all` and `--from`, which run a command on the formae that `formwork.json` lists.
+//! `--all` and the related flags, which run a command on the formae that `formwork.json` lists, or else on Terraform roots.
 
-use super::Static;
+use super::{Command, Static};
+use crate::error::CommandError;
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
 use formwork_api::FormaMode;
 use std::path::PathBuf;
@@ -9,34 +11,61 @@ use std::path::PathBuf;
 /// The remedy for a flag that takes a part of a forma.
 const NAME_ITS_FILE: &str = "Name that forma's file in place of `--all`";
 
-/// The flags that select several formae.
+/// The flags that select several formae or roots, and the states of roots.
 #[derive(Debug, Default, Args)]
 pub(crate) struct AllFlags {
-    /// Use all formae that `formwork.json` lists
+    /// Use all formae that `formwork.json` lists, or else the Terraform roots below this directory
     #[arg(long)]
     all: bool,
-    /// Use this listed forma and all that depend on it
+    /// Use this listed forma or this root, and all that depend on it
     #[arg(long, value_name = "FILE")]
     pub(crate) from: Option<PathBuf>,
+    /// Use the roots whose files differ from this git commit, and all that depend on them
+    #[arg(long, value_name = "REF", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) since: Option<String>,
+    /// The workspace of the roots [default: the environment's, or TF_WORKSPACE]
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) workspace: Option<String>,
+    /// Complete the roots' backends with a file or NAME=VALUE, in which `{root}` is a root's path (repeatable)
+    #[arg(long, value_name = "SETTING")]
+    pub(crate) backend_config: Vec<String>,
 }
 
 impl AllFlags {
-    /// Whether either flag was given.
+    /// Whether the flags select several formae or roots.
     pub(crate) fn is_given(&self) -> bool {
-        self.all || self.from.is_some()
+        self.all || self.from.is_some() || self.since.is_some()
     }
 }
 
 /// The flags of a command, if one of them was given.
 pub(crate) fn all_flags(command: &Static) -> Option<&AllFlags> {
-    let flags = match command {
-        Static::Apply(arguments) => &arguments.forma.all,
-        Static::Destroy(arguments) => &arguments.forma.all,
-        Static::Validate(arguments) => &arguments.forma.all,
-        Static::Drift(arguments) => &arguments.all,
-        _ => return None,
-    };
-    flags.is_given().then_some(flags)
+    flags_of(command).filter(|flags| flags.is_given())
+}
+
+fn flags_of(command: &Static) -> Option<&AllFlags> {
+    match command {
+        Static::Apply(arguments) => Some(&arguments.forma.all),
+        Static::Destroy(arguments) => Some(&arguments.forma.all),
+        Static::Validate(arguments) => Some(&arguments.forma.all),
+        Static::Drift(arguments) => Some(&arguments.all),
+        _ => None,
+    }
+}
+
+/// Rejects the flags of roots that keep their own backends. The command is about something else.
+pub(crate) fn reject_flags_of_roots(command: &Command) -> Result<(), CommandError> {
+    let Command::Static(command) = command else { return Ok(()) };
+    match flags_of(command) {
+        Some(flags)
+            if flags.since.is_some() || flags.workspace.is_some() || !flags.backend_config.is_empty() =>
+        {
+            let message = "`--since`, `--workspace` and `--backend-config` are only for Terraform roots on their own backends, \
+                           which `--all` finds if no formae are listed. Leave them out";
+            Err(CommandError::Argument(message.to_owned()))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// An argument that cannot apply to several formae.
@@ -96,7 +125,8 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
     else {
         return Ok(());
     };
-    let flag = if flags.all { "--all" } else { "--from" };
+    let other = if flags.from.is_some() { "--from" } else { "--since" };
+    let flag = if flags.all { "--all" } else { other };
     let message = format!("`{flag}` cannot be used with {argument}. {}\n", remedy.replace("--all", flag));
     Err(clap::Error::raw(ErrorKind::ArgumentConflict, message))
 }
@@ -104,7 +134,7 @@ pub(super) fn reject_conflicts(command: &Static, flags: &AllFlags) -> Result<(),
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::{Command, Parameter, parse};
+    use crate::args::{Parameter, parse};
 
     /// Parses a line. Any forma has a Boolean property of the name `property`.
     fn parsed(line: &str, property: &str) -> Result<Static, clap::Error> {

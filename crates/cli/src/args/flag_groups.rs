@@ -46,8 +46,9 @@ const EVERYDAY: [(&[&str], &[&str]); 11] = [
 ];
 
 /// The other flags, by heading.
-const GROUPS: [(&str, &[&str]); 8] = [
+const GROUPS: [(&str, &[&str]); 9] = [
     ("Scope", &["from", "mode", "exclude", "on-dependents", "project-id"]),
+    ("Terraform roots on their own backends", &["since", "workspace", "backend-config"]),
     (
         "Root module and providers",
         &["property", "new", "target", "mirror", "registry", "allow-unsigned", "add-checksum"],

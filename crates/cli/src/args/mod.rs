@@ -68,7 +68,7 @@ use operator::secret;
 
 pub(crate) use access::{Access, Login, ProviderClient, RuleGrant};
 pub(crate) use all_commands::{Command, Completions, Explain, Static};
-pub(crate) use all_formae::{AllFlags, all_flags};
+pub(crate) use all_formae::{AllFlags, all_flags, reject_flags_of_roots};
 pub(crate) use chart::Chart;
 pub(crate) use chat::Chat;
 pub(crate) use command::{

@@ -49,6 +49,10 @@ pub(crate) struct Plan {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_args(|arg| {
+    let is_of_roots = ["since", "workspace", "backend_config"].contains(&arg.get_id().as_str());
+    if is_of_roots { arg.hide(true) } else { arg }
+}))]
 pub(crate) struct Validate {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
@@ -90,6 +94,7 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         all_formae::reject_conflicts(&command, flags)?;
         return Ok(command);
     }
+    let may_be_root = matches!(command, Static::Apply(_) | Static::Destroy(_));
     // The file argument of a command that needs a source and has been given no other.
     let file = match &mut command {
         Static::Apply(arguments) if arguments.plan.is_none() => &mut arguments.forma.file,
@@ -111,6 +116,9 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         directory.push(DEFAULT_FORMA);
     }
     if file.is_none() && !Path::new(DEFAULT_FORMA).is_file() {
+        if may_be_root && has_terraform_code() {
+            return Ok(command);
+        }
         let message = format!(
             "there is no `{DEFAULT_FORMA}` in this directory. Name a forma or a template, or create a project with \
              `{} init`\n",
@@ -120,6 +128,14 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
     }
     file.get_or_insert_with(|| DEFAULT_FORMA.into());
     Ok(command)
+}
+
+/// Whether the working directory has code that this build can run as a root.
+fn has_terraform_code() -> bool {
+    let mut entries = std::fs::read_dir(".").into_iter().flatten().flatten();
+    let is_code =
+        |name: &str| [".tf", ".tofu"].iter().any(|end| name.trim_end_matches(".json").ends_with(end));
+    cfg!(feature = "terraform") && entries.any(|entry| is_code(&entry.file_name().to_string_lossy()))
 }
 
 #[cfg(test)]

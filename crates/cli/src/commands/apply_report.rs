@@ -222,6 +222,21 @@ impl ApplyReport {
         }
     }
 
+    /// Records how a root on its own backend has ended, with its error.
+    #[cfg(feature = "terraform")]
+    pub(super) fn set_outcome(
+        &mut self,
+        root: &str,
+        outcome: Outcome,
+        error: Option<&formwork_api::ErrorDetail>,
+    ) {
+        self.stacks.iter_mut().filter(|own| own.source == root).for_each(|own| own.outcome = outcome);
+        if let Some(document) = self.document.as_mut().filter(|own| error.is_some() && own["error"].is_null())
+        {
+            document["error"] = json!(error);
+        }
+    }
+
     /// Whether a forma waits, and a plan for it may follow.
     pub(super) fn may_continue(&self) -> bool {
         !self.is_stopped && self.has(Outcome::Waiting) && !self.has(Outcome::Stopped)

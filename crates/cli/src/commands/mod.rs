@@ -17,6 +17,8 @@ mod deploy;
 mod drift;
 mod environment;
 mod environment_stacks;
+#[cfg(feature = "terraform")]
+mod estate;
 mod explain;
 mod export;
 mod files;
@@ -157,6 +159,11 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             }
             // Every other command needs a session: a connection to a server, or one that runs in this process.
             mut command => {
+                #[cfg(feature = "terraform")]
+                if let Some(exit) = Box::pin(estate::run(&global, &command)).await? {
+                    return Ok(exit);
+                }
+                crate::args::reject_flags_of_roots(&command)?;
                 let rules = rules::to_send(&command)?;
                 #[cfg(feature = "terraform")]
                 Box::pin(root::prepare(&command)).await?;

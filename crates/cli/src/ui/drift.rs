@@ -57,7 +57,8 @@ fn endings(found: &DriftReport) -> String {
     let mut ways: BTreeSet<&str> = BTreeSet::new();
     for stack in stacks {
         for resource in stack.resources.iter().filter(|resource| resource.status != "unreadable") {
-            ways.extend(if resource.resource_type == formwork_model::MODULE_TYPE {
+            let is_in_root = resource.logical_id.contains(&format!("{}.", resource.resource_type));
+            ways.extend(if resource.resource_type == formwork_model::MODULE_TYPE || is_in_root {
                 IN_MODULE
             } else if stack.formation_id.is_some() {
                 IN_TEMPLATE

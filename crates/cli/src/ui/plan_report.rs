@@ -21,6 +21,24 @@ const SUMMARY_BYTES: usize = 4_000;
 /// The part that the lines for its stacks may take.
 const STACK_BYTES: usize = 12_000;
 
+/// Prints a plan with its drift: on stdout in a format, or else on stderr. Returns whether it changes anything.
+pub(crate) fn show(
+    planned: &FormaResult,
+    options: plan::Options<'_>,
+    format: Option<PlanFormat>,
+) -> io::Result<bool> {
+    let changed = match format {
+        Some(format) => print(planned, options, format)?,
+        None => plan::print_changes(&planned.plan, options),
+    };
+    plan::print_unlisted_notes(&planned.plan);
+    super::inventory::print_drift(&planned.drift);
+    if format.is_none() {
+        plan::print_summary(&planned.plan);
+    }
+    Ok(changed)
+}
+
 /// Prints a plan and returns whether it changes anything.
 ///
 /// # Errors

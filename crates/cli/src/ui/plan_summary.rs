@@ -5,7 +5,7 @@ use super::style::Styles;
 use super::text::{self, fitted};
 use super::{plan_stacks, releases};
 use formwork_api::view::{Change, Plan};
-use formwork_api::{SettingChange, ShownAction};
+use formwork_api::{SettingChange, ShownAction, WaitingForma};
 use formwork_core_model::{ErrorCode, TARGET_STACK};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
@@ -227,8 +227,14 @@ impl<'a> Summary<'a> {
         let changes: Vec<&Change> = self.planned.changes.iter().collect();
         let counts = count(&changes, &self.settings, danger);
         let mut parts = Vec::from_iter((!counts.is_empty()).then_some(counts));
-        for (is_chart, one, several) in [(false, "forma", "formae"), (true, "chart", "charts")] {
-            match self.planned.waiting.iter().filter(|own| own.chart.is_some() == is_chart).count() {
+        // A Terraform root on its own backend has the name of its directory.
+        let kind = |own: &WaitingForma| match own.chart {
+            Some(_) => "chart",
+            None if own.stacks == [own.source.as_str()] => "root",
+            None => "forma",
+        };
+        for (one, several) in [("forma", "formae"), ("root", "roots"), ("chart", "charts")] {
+            match self.planned.waiting.iter().filter(|own| kind(own) == one).count() {
                 0 => {}
                 1 => parts.push(format!("1 {one} waiting")),
                 count => parts.push(format!("{count} {several} waiting")),

@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::error::FileError;
 use crate::{files, sops};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Whether variables have been read from standard input, so that no answer can be.
 pub fn has_used_stdin(context: &Context) -> bool {
@@ -29,6 +29,15 @@ pub fn read(context: &Context, path: &Path) -> Result<String, FileError> {
         "In its place, pass"
     };
     Err(FileError::invalid(path, format!("it is encrypted with SOPS. {advice} `--var-file <({command})`")))
+}
+
+/// The variable files that Terraform reads by itself, in its order.
+pub fn automatic_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut names: Vec<String> =
+        entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+    names.sort_by_key(|name| (name.contains(".auto."), name.clone()));
+    names.iter().filter(|name| is_automatic(name)).map(|name| directory.join(name)).collect()
 }
 
 /// Whether Terraform reads a file of this name without a flag.

@@ -68,6 +68,7 @@ mod workspace;
 
 pub use adoption::{instance_of_call, instance_of_root};
 pub use as_is::layout::module_paths;
+pub use as_is::linked_states::{LinkedState, OVERRIDE_FILE, overrides};
 pub use formwork_model::MODULE_TYPE as TYPE;
 pub(crate) use providers::short;
 pub(crate) use sent::confined_launch;

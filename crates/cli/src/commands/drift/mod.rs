@@ -35,21 +35,30 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
         return absorb::run(session, arguments, source).await;
     }
     let found = report(session, arguments, source.as_ref()).await?;
-    print_if_piped(arguments, &found)?;
-    let report: DriftReport = decode(&found)?;
     let apply = if arguments.all.is_given() {
         let Drift { all, var_files, property, project_id, .. } = arguments;
         Some(super::forma::all::apply_command(all.from.as_deref(), var_files, property, project_id.as_ref()))
     } else {
         source.filter(|source| source.forma().is_some()).map(|source| source.apply_command(arguments))
     };
-    let values = if arguments.diff { drift::Values::Diff } else { drift::Values::Short };
-    drift::print(&report, values, apply.as_deref());
+    let report = print(arguments, &found, apply.as_deref())?;
     // Gaps are resources or stacks that could not be checked. They take precedence in the exit code.
     let gaps = Gaps::of_drift(&report);
     gaps.report_busy(session, "drift check", &report.busy).await;
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
+}
+
+/// Prints a report, and returns it decoded. `apply` is the command that applies the checked source.
+pub(super) fn print(
+    arguments: &Drift,
+    found: &Value,
+    apply: Option<&str>,
+) -> Result<DriftReport, CommandError> {
+    print_if_piped(arguments, found)?;
+    let report: DriftReport = decode(found)?;
+    drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short }, apply);
+    Ok(report)
 }
 
 /// The drift report for the MCP server, with the proposed source edits as its member `absorb`. Nothing is written or

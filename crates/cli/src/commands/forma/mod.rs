@@ -12,7 +12,7 @@ mod moved_out;
 mod object_graph;
 mod options;
 mod parked;
-mod plan_file;
+pub(super) mod plan_file;
 mod plan_scope;
 mod refresh;
 mod reviewed;
@@ -20,7 +20,7 @@ mod rollback;
 mod rotate;
 #[cfg(feature = "mcp")]
 mod saved;
-mod selection;
+pub(super) mod selection;
 #[cfg(feature = "terraform")]
 pub(super) mod sent_code;
 mod state;

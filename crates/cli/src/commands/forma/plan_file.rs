@@ -1,6 +1,7 @@
 //! Saved plan files. They are written atomically, and only their owner can read them.
 
 use crate::error::CommandError;
+use crate::ui::{hint, say, text};
 use formwork_client::files::read_text;
 use formwork_files::{Flush, Mode};
 use std::fs;
@@ -17,6 +18,17 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     write_within(path, text, LIMIT)
 }
 
+/// Writes a plan, and says how to apply it.
+pub(in crate::commands) fn save(verb: &str, path: &Path, plan: &str) -> Result<(), CommandError> {
+    write(path, plan)?;
+    let file = text::lines(&text::shell_word(&path.display().to_string()));
+    say(format_args!(
+        "{verb}: saved the plan to {file}; to apply it, run `{} apply --plan {file}`",
+        hint::program()
+    ));
+    Ok(())
+}
+
 fn write_within(path: &Path, text: &str, limit: u64) -> Result<(), CommandError> {
     let sent = serde_json::json!(text).to_string().len() + ENVELOPE;
     if sent as u64 > limit {
@@ -31,7 +43,7 @@ fn write_within(path: &Path, text: &str, limit: u64) -> Result<(), CommandError>
 }
 
 /// Reads a plan file without validating it; the server does that.
-pub(super) fn read(path: &Path) -> Result<String, CommandError> {
+pub(in crate::commands) fn read(path: &Path) -> Result<String, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
     // A pipe may never end, and even opening it may block forever.
     if !fs::metadata(path).map_err(unread)?.is_file() {

@@ -83,7 +83,7 @@ pub(super) fn names_to_force(planned: &FormaResult) -> Vec<String> {
 }
 
 /// The flags that allow overwriting the drift of these resources.
-pub(super) fn force_flags(labels: &[&str]) -> String {
+pub(in crate::commands) fn force_flags(labels: &[&str]) -> String {
     if labels.len() > MAX_FLAGS {
         return "`--force=LABEL` for each".to_owned();
     }
@@ -99,7 +99,7 @@ pub(super) fn is_stopped_by_drift(request: &FormaCommand, planned: &FormaResult)
 }
 
 /// The error with which a server refuses to overwrite drift.
-pub(super) fn drift_error(message: String) -> CommandError {
+pub(in crate::commands) fn drift_error(message: String) -> CommandError {
     let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };
     CommandError::Refused { error: Box::new(ApiError { status: 409, body }), map: Arc::default() }
 }

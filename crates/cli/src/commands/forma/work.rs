@@ -22,8 +22,8 @@ use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::NextStep;
-use crate::ui::prompt::{answers_yes, is_attended};
-use crate::ui::{declared_values, error, inventory as shown, plan, plan_report, plan_stacks, say};
+use crate::ui::prompt::{answers_yes, is_attended, require_terminal};
+use crate::ui::{declared_values, error, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction, TransportError};
 
@@ -368,14 +368,7 @@ impl PlanWorkflow<'_> {
         if let Route::Formation(change) = &self.route {
             change.reject_drift(planned)?;
         }
-        plan_file::write(path, &plan_text(session, planned)?)?;
-        let file = crate::ui::text::lines(&crate::ui::text::shell_word(&path.display().to_string()));
-        say(format_args!(
-            "{0}: saved the plan to {file}; to apply it, run `{1} apply --plan {file}`",
-            self.verb,
-            hint::program()
-        ));
-        Ok(())
+        plan_file::save(self.verb, path, &plan_text(session, planned)?)
     }
 
     /// Whether this deploys an unchanged template to a formation that requires approval. The server would refuse that
@@ -539,15 +532,7 @@ impl PlanWorkflow<'_> {
         if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
             say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
         }
-        let changed = match self.output.plan_format {
-            Some(format) => plan_report::print(planned, self.shown, format)?,
-            None => plan::print_changes(&planned.plan, self.shown),
-        };
-        plan::print_unlisted_notes(&planned.plan);
-        shown::print_drift(&planned.drift);
-        if self.output.plan_format.is_none() {
-            plan::print_summary(&planned.plan);
-        }
+        let changed = plan_report::show(planned, self.shown, self.output.plan_format)?;
         if self.verb == "destroy" && request.query.is_some() {
             note_unmatched_query(planned);
         }
@@ -753,18 +738,7 @@ impl PlanWorkflow<'_> {
         if self.yes {
             return Ok(true);
         }
-        if !is_attended() {
-            let is_used = formwork_client::variable_text::has_used_stdin(&crate::context::context());
-            let reason = if is_used {
-                "standard input has the variables. Use `--var-file <(COMMAND)` to be asked"
-            } else {
-                "not a terminal"
-            };
-            return Err(CommandError::Argument(format!(
-                "cannot ask for confirmation: {reason}. Pass `--yes` to run `{}`, or `--dry-run` to see the plan",
-                self.verb
-            )));
-        }
+        require_terminal(self.verb)?;
         if has_printed_errors || self.is_machine() {
             plan::print_summary(&planned.plan);
         }

@@ -8,9 +8,9 @@ mod saved_plan;
 mod variables;
 
 pub(super) use backend::{Backend, check_backends, check_workspaces, is_managed, property};
+pub(super) use formwork_client::variable_text::automatic_files;
 pub(super) use providers::{missing_providers, prepare};
 pub(super) use saved_plan::{check_checkout, check_checkout_of_review, note_saving};
-pub(super) use variables::automatic_files;
 
 use super::{module, provider};
 use crate::error::{CommandError, ModuleError};

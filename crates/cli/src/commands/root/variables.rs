@@ -11,7 +11,7 @@ use formwork_client::forma::is_transient;
 use formwork_client::pkl::Confinement;
 use formwork_client::roots::{RootDescription, RootRequest, SensitiveVariable};
 use formwork_client::settings::Assignment;
-use formwork_client::variable_text;
+use formwork_client::variable_text::{self, automatic_files};
 use formwork_core_model::group::EphemeralValues;
 use formwork_hcl::{Configuration, Inputs, Type, Variable, split_variable_file};
 use formwork_hcl_import::assigned_values;
@@ -254,13 +254,4 @@ fn is_parsed(configuration: &Configuration, variable: &Variable) -> bool {
 /// A file's name, which is the same in every checkout.
 fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-/// The variable files that Terraform reads by itself, in its order.
-pub(crate) fn automatic_files(directory: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut names: Vec<String> =
-        entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    names.sort_by_key(|name| (name.contains(".auto."), name.clone()));
-    names.iter().filter(|name| variable_text::is_automatic(name)).map(|name| directory.join(name)).collect()
 }

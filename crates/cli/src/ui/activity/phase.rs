@@ -17,6 +17,9 @@ pub(crate) enum Phase {
     Expanding,
     /// Waiting for a response. The server's own phases divide it further.
     Requesting,
+    /// Running the plans of Terraform roots on their own backends.
+    #[cfg_attr(not(feature = "terraform"), allow(dead_code, reason = "there are no roots"))]
+    PlanningRoots,
     /// Printing a plan.
     Printing,
     WaitingForUser,
@@ -37,6 +40,7 @@ impl Phase {
             Self::Evaluating => Some("evaluating"),
             Self::Expanding => Some("rendering charts and manifests"),
             Self::Requesting => Some("working"),
+            Self::PlanningRoots => Some("planning the roots"),
             _ => None,
         }
     }
@@ -50,6 +54,7 @@ impl Phase {
             Self::Evaluating => "evaluation",
             Self::Expanding => "charts and manifests",
             Self::Requesting => "other request time",
+            Self::PlanningRoots => "the roots' plans",
             Self::Printing => "printing the plan",
             Self::WaitingForUser => "waiting for you",
             Self::WaitingForLock => "waiting for a lock",

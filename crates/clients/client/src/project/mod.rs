@@ -11,5 +11,5 @@ pub mod schemas;
 pub mod served;
 
 pub use crate::named_state::{NamedServer, NamedState};
-pub use crate::project_file::Project;
+pub use crate::project_file::{Environment, Project};
 pub use formwork_control::Refresh;

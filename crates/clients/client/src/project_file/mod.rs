@@ -5,11 +5,13 @@
 mod formae;
 mod parse;
 
+pub use parse::Environment;
 pub(crate) use parse::{MAX_BYTES, ProjectFile};
 
 use crate::error::{FileError, ProjectError};
 use crate::files;
 use crate::named_state::NamedState;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The file with a project's id, its environments and the place of its state.
@@ -142,6 +144,21 @@ impl Project {
             .map_err(|problem| ProjectError::Invalid { path: self.path.clone(), problem })
     }
 
+    /// Whether it lists any formae.
+    pub fn lists_formae(&self) -> bool {
+        !self.file.formae.is_empty()
+    }
+
+    /// The Terraform roots that each of some others is declared to come after, by their paths in the project.
+    pub fn after(&self) -> &BTreeMap<String, Vec<String>> {
+        &self.file.after
+    }
+
+    /// The entry of the selected environment.
+    pub fn selected(&self) -> Option<&Environment> {
+        self.file.environments.get(self.environment.as_ref()?)
+    }
+
     /// The project inside this one that a file belongs to, if there is one. It has the same environment, if it has any.
     ///
     /// # Errors
@@ -159,7 +176,7 @@ impl Project {
     }
 
     /// Whether it names a state or a tenant for the selected environment.
-    pub(crate) fn names_state(&self) -> bool {
+    pub fn names_state(&self) -> bool {
         !matches!((self.state(), self.tenant()), (Ok(None), Ok(None)))
     }
 
@@ -237,8 +254,7 @@ impl Project {
     /// # Errors
     /// That depends on the environment, and none is selected.
     pub fn state(&self) -> Result<Option<&NamedState>, ProjectError> {
-        let selected = self.environment.as_ref().and_then(|name| self.file.environments.get(name));
-        let Some(environment) = selected.or_else(|| self.file.environments.values().next()) else {
+        let Some(environment) = self.selected().or_else(|| self.file.environments.values().next()) else {
             return Ok(self.file.state.as_ref());
         };
         // No environment needs to be selected if all of them have the same state.
@@ -254,7 +270,7 @@ impl Project {
     /// That depends on the environment, and none is selected.
     pub fn tenant(&self) -> Result<Option<&str>, ProjectError> {
         let shared = self.file.tenant.as_deref();
-        if let Some(selected) = self.environment.as_ref().and_then(|name| self.file.environments.get(name)) {
+        if let Some(selected) = self.selected() {
             return Ok(selected.tenant.as_deref().or(shared));
         }
         let mut tenants = self.file.environments.values().map(|entry| entry.tenant.as_deref().or(shared));

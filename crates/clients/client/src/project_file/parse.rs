@@ -7,13 +7,15 @@ use formwork_api::json;
 use formwork_control::{EnvironmentName, Refresh, RequestSource};
 use formwork_core_model::{Suggest, name_problem};
 use indexmap::IndexMap;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 /// The maximum size of the file.
 pub(crate) const MAX_BYTES: u64 = 64 << 10;
 
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 11] = [
     formae::KEY,
     "id",
     "refresh",
@@ -24,8 +26,10 @@ const KEYS: [&str; 10] = [
     "tenant",
     "environments",
     "defaultEnvironment",
+    "after",
 ];
-const ENVIRONMENT_KEYS: [&str; 4] = ["varFiles", "server", "database", "tenant"];
+const ENVIRONMENT_KEYS: [&str; 6] =
+    ["varFiles", "server", "database", "tenant", "workspace", "backendConfig"];
 /// Parts of keys that were probably meant to name the state or its credentials.
 const MEANT_FOR_STATE: [&str; 11] =
     ["server", "database", "backend", "state", "url", "db", "env", "var", "profile", "token", "password"];
@@ -45,15 +49,21 @@ pub(crate) struct ProjectFile {
     /// The environment of a command that names none.
     pub(super) default_environment: Option<String>,
     pub(super) formae: Vec<formae::Entry>,
+    /// The declared order of Terraform roots.
+    pub(super) after: BTreeMap<String, Vec<String>>,
     /// The unknown keys of a file that has nothing but an id and defaults. Such a file has always been allowed to have them.
     pub(super) ignored: Vec<String>,
 }
 
 /// An entry of `environments`.
 #[derive(Clone, Debug)]
-pub(super) struct Environment {
+pub struct Environment {
     /// Relative to the project.
-    pub(super) var_files: Vec<PathBuf>,
+    pub var_files: Vec<PathBuf>,
+    /// The workspace of Terraform roots that keep their own backends.
+    pub workspace: Option<String>,
+    /// Their backends' settings: files, and `NAME=VALUE`.
+    pub backend_config: Vec<String>,
     /// Its own state, or else the project's.
     pub(super) state: Option<NamedState>,
     /// Its own tenant.
@@ -102,7 +112,16 @@ impl ProjectFile {
             Some(Some("keep")) => true,
             Some(_) => return Err(r#"`onDrift` must be "stop" or "keep""#.to_owned()),
         };
+        let is_for_roots = |own: &Environment| own.workspace.is_some() || !own.backend_config.is_empty();
+        if members.contains_key(formae::KEY)
+            && (members.contains_key("after") || environments.values().any(is_for_roots))
+        {
+            return Err("`after`, `workspace` and `backendConfig` are for Terraform roots on their own backends, and cannot \
+                        be used with `formae`"
+                .to_owned());
+        }
         Ok(Self {
+            after: optional(&members, "after", "", r#"an object such as `{"app": ["network"]}`"#)?,
             id: id(&members)?,
             state,
             tenant,
@@ -137,9 +156,7 @@ impl Environment {
         if let Some(key) = unknown_keys(members, &ENVIRONMENT_KEYS).next() {
             return Err(unknown_key(key, &place, &ENVIRONMENT_KEYS));
         }
-        let paths =
-            members.get("varFiles").cloned().map_or(Ok(Vec::new()), serde_json::from_value::<Vec<String>>);
-        let paths = paths.map_err(|_| format!("`varFiles`{place} must be a list of paths"))?;
+        let paths: Vec<String> = optional(members, "varFiles", &place, "a list of paths")?;
         if let Some(path) = paths.iter().find(|path| !stays_inside(path)) {
             return Err(format!(
                 "`{path}` in `varFiles`{place} must be a relative path with `/` and without `..`"
@@ -147,8 +164,27 @@ impl Environment {
         }
         let var_files = paths.into_iter().map(PathBuf::from).collect();
         let state = state(members, &place)?.or_else(|| inherited.cloned());
-        Ok(Self { var_files, state, tenant: tenant(members, &place)? })
+        let workspace = optional(members, "workspace", &place, "a string")?;
+        let backend_config: Vec<String> =
+            optional(members, "backendConfig", &place, "a list of paths and `NAME=VALUE`")?;
+        if !backend_config.iter().all(|setting| setting.contains('=') || stays_inside(setting)) {
+            return Err(format!(
+                "a file in `backendConfig`{place} must have a relative path with `/` and without `..`"
+            ));
+        }
+        Ok(Self { var_files, workspace, backend_config, state, tenant: tenant(members, &place)? })
     }
+}
+
+/// The value of a key that may be missing. `form` says what it must be.
+fn optional<T: DeserializeOwned + Default>(
+    members: &Map<String, Value>,
+    key: &str,
+    place: &str,
+    form: &str,
+) -> Result<T, String> {
+    let value = members.get(key).map_or_else(|| Ok(T::default()), T::deserialize);
+    value.map_err(|_| format!("`{key}`{place} must be {form}"))
 }
 
 /// Whether a path is relative, uses `/`, and has no `..`.

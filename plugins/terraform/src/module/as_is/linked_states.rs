@@ -15,19 +15,31 @@ use serde_json::{Map, json};
 use std::fmt::Write as _;
 
 /// The override file. Its name makes the program read it after the user's own.
-pub(super) const OVERRIDE_FILE: &str = "zzz_formwork_override.tf";
+pub const OVERRIDE_FILE: &str = "zzz_formwork_override.tf";
 /// The members of a link: the spellings of its state, its outputs, and their types.
 const SPELLINGS: &str = "spellings";
 const OUTPUTS: &str = "outputs";
 const TYPES: &str = "types";
 
-/// A stack whose outputs stand for a state.
-pub(super) struct LinkedState {
+/// Outputs that stand for a state.
+pub struct LinkedState {
     spellings: Vec<String>,
     /// The path of its file in the workspace.
-    pub(super) file: String,
+    pub file: String,
     /// The text of that file, which may be secret.
-    pub(super) text: String,
+    pub text: String,
+}
+
+impl LinkedState {
+    /// A state with some outputs, in the form of a state file's. `number` tells it from the others of a root.
+    pub fn new(number: usize, mut spellings: Vec<String>, outputs: &Map<String, Json>) -> Self {
+        // A spelling is written into code.
+        spellings.retain(|own| own.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == ':'));
+        let document = json!({
+            "version": 4, "terraform_version": "1.0.0", "serial": 1, "lineage": "linked", "outputs": outputs, "resources": [],
+        });
+        Self { spellings, file: format!(".terraform/linked-{number}.tfstate"), text: document.to_string() }
+    }
 }
 
 /// The links of a call. `stored` has the types with which the root has last read its outputs.
@@ -48,18 +60,8 @@ pub(super) fn of_call(call: &Call, stored: &CallState) -> Vec<LinkedState> {
                 call.is_secret_at(&Path::of([LINKED_STATES, stack.as_str(), OUTPUTS, name.as_str()]));
             outputs.insert(name.clone(), json!({ "value": value, "type": kind, "sensitive": is_secret }));
         }
-        let document = json!({
-            "version": 4, "terraform_version": "1.0.0", "serial": 1, "lineage": "linked", "outputs": outputs, "resources": [],
-        });
         let spellings = link[SPELLINGS].as_array().into_iter().flatten().filter_map(Json::as_str);
-        // A spelling is written into code.
-        let spellings =
-            spellings.filter(|own| own.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == ':'));
-        all.push(LinkedState {
-            spellings: spellings.map(str::to_owned).collect(),
-            file: format!(".terraform/linked-{}.tfstate", all.len()),
-            text: document.to_string(),
-        });
+        all.push(LinkedState::new(all.len(), spellings.map(str::to_owned).collect(), &outputs));
     }
     all
 }
@@ -166,7 +168,7 @@ fn implied_type(value: &Json) -> Json {
 }
 
 /// The override file of a module; empty if it reads no state.
-pub(super) fn overrides(configuration: &Configuration, links: &[LinkedState]) -> String {
+pub fn overrides(configuration: &Configuration, links: &[LinkedState]) -> String {
     let mut text = String::new();
     for block in configuration.remote_states() {
         let argument = |name: &str| native_text(block, name);

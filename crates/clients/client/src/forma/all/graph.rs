@@ -8,9 +8,12 @@ use std::fmt;
 
 /// Something that one forma declares and others may need.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Name {
+pub enum Name {
+    /// A stack, by its label.
     Stack(String),
+    /// A target, by its label.
     Target(String),
+    /// A policy, by its label.
     Policy(String),
     /// The Terraform state with this address, whose place a root takes.
     State(String),
@@ -93,11 +96,11 @@ struct Node {
 }
 
 /// A dependency: a forma, the one that it depends on, and the name that it needs; `None` for a declared dependency.
-pub(super) type Link = (usize, usize, Option<Name>);
+pub type Link = (usize, usize, Option<Name>);
 
 /// The dependencies as far as they are known.
 #[derive(Default)]
-pub(super) struct Graph {
+pub struct Graph {
     nodes: Vec<Node>,
     /// The forma that declares each name. Of several it is the first that was settled, or until then the first found.
     owners: BTreeMap<Name, usize>,
@@ -107,7 +110,7 @@ pub(super) struct Graph {
 
 impl Graph {
     /// A graph with only the declared dependencies of each forma.
-    pub(super) fn new(after: impl Iterator<Item = BTreeSet<usize>>) -> Self {
+    pub fn new(after: impl Iterator<Item = BTreeSet<usize>>) -> Self {
         Self { nodes: after.map(|after| Node { after, ..Node::default() }).collect(), ..Self::default() }
     }
 
@@ -173,12 +176,12 @@ impl Graph {
     }
 
     /// The formae that one depends on directly.
-    pub(super) fn upstream(&self, at: usize) -> BTreeSet<usize> {
+    pub fn upstream(&self, at: usize) -> BTreeSet<usize> {
         self.links(at).into_iter().map(|(_, other, _)| other).collect()
     }
 
     /// Some formae with all that is upstream of them.
-    pub(super) fn with_upstream(&self, formae: impl IntoIterator<Item = usize>) -> BTreeSet<usize> {
+    pub fn with_upstream(&self, formae: impl IntoIterator<Item = usize>) -> BTreeSet<usize> {
         let mut found = BTreeSet::new();
         let mut open: Vec<usize> = formae.into_iter().collect();
         while let Some(at) = open.pop() {
@@ -190,7 +193,7 @@ impl Graph {
     }
 
     /// A cycle among some formae, each of which depends on another of them.
-    pub(super) fn cycle(&self, among: &BTreeSet<usize>) -> Vec<Link> {
+    pub fn cycle(&self, among: &BTreeSet<usize>) -> Vec<Link> {
         let mut path: Vec<Link> = Vec::new();
         let mut next = among.first().copied();
         while let Some(at) = next {

@@ -20,6 +20,7 @@ mod planned;
 mod root_inputs;
 
 pub use crate::error::AllError;
+pub use graph::{Graph, Link, Name};
 
 use super::Evaluated;
 use crate::context::{BoxFuture, Context};

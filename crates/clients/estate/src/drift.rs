@@ -1,0 +1,124 @@
+//! Finds the changes outside Formwork that a root's plan would undo. Nothing here does I/O.
+
+use crate::changes::{Reader, address_of, items};
+use crate::masking::{is_alike, keys, marks_at};
+use crate::secret_flow::parts_at;
+use formwork_api::SourcePlace;
+use formwork_core_model::mask;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// An object that differs from its state.
+#[derive(Serialize, Deserialize)]
+pub struct Drift {
+    /// Its address in the root.
+    pub address: String,
+    /// Its type.
+    pub type_name: String,
+    /// Its id, unless that may tell a secret.
+    pub id: Option<String>,
+    /// Its block.
+    pub place: Option<SourcePlace>,
+    /// Whether it no longer exists, and the plan creates it.
+    pub is_gone: bool,
+    /// The values that the plan changes again, each with its `path`, and what it `was` and `is`.
+    pub undone: Vec<Value>,
+    /// The other values, which the code does not set or already has.
+    #[serde(skip)]
+    pub others: Vec<Value>,
+    /// Whether the user allows the plan to undo it.
+    pub is_forced: bool,
+    /// Whether the plan also gives it a value that it never had.
+    #[serde(skip)]
+    pub(crate) is_edited: bool,
+}
+
+impl Drift {
+    /// Whether the plan undoes a change of it.
+    pub fn is_undone(&self) -> bool {
+        self.is_gone || !self.undone.is_empty()
+    }
+
+    /// Whether that stops an apply.
+    pub fn stops(&self) -> bool {
+        self.is_undone() && !self.is_forced
+    }
+}
+
+/// The drift of a plan whose `entries` were taken from it. `top` is the top of the repository.
+pub(crate) fn find(
+    plan: &Value,
+    entries: &BTreeMap<String, Value>,
+    reader: &Reader<'_>,
+    top: &Path,
+) -> Vec<Drift> {
+    let mut found = Vec::new();
+    for drifted in items(&plan["resource_drift"]) {
+        let address = address_of(drifted);
+        let Some(entry) = entries.get(&address).filter(|entry| entry["change"]["after"].is_object()) else {
+            continue;
+        };
+        let (was, is) = (&drifted["change"]["before"], &drifted["change"]["after"]);
+        if is.is_null() && is_unwritten_file(drifted, &reader.root.directory, top) {
+            continue;
+        }
+        let (planned, unknown) = (&entry["change"]["after"], &entry["change"]["after_unknown"]);
+        let is_set_again =
+            |path: &[String]| *at(unknown, path) != true && !is_alike(at(planned, path), at(is, path));
+        let secret = &reader.secret_parts(drifted) | &reader.secret_parts(entry);
+        let described = |path: &Vec<String>| {
+            let steps: Vec<_> = path.iter().cloned().map(Some).collect();
+            // A computed value may be the checksum of a secret.
+            let is_hidden =
+                !parts_at(&secret, &steps).is_empty() || !secret.is_empty() && !is_set_again(path);
+            let [was, is] = [was, is].map(|side| if is_hidden { mask() } else { at(side, path).clone() });
+            json!({ "path": format!("/{}", reader.secrets.redact(&path.join("/"))), "was": was, "is": is })
+        };
+        let changed = if is.is_null() { Vec::new() } else { differences(was, is, &[]) };
+        let (undone, others): (Vec<_>, Vec<_>) = changed.into_iter().partition(|path| is_set_again(path));
+        found.push(Drift {
+            address: reader.secrets.redact(&address).into_owned(),
+            type_name: drifted["type"].as_str().unwrap_or_default().to_owned(),
+            id: Reader::id(drifted, &secret),
+            place: reader.place(drifted),
+            is_gone: is.is_null(),
+            undone: undone.iter().map(described).collect(),
+            others: others.iter().map(described).collect(),
+            is_forced: false,
+            is_edited: differences(was, planned, &[]).iter().any(|path| is_set_again(path)),
+        });
+    }
+    found
+}
+
+/// Whether an object is a file in the repository that is missing, as it is in every new clone.
+fn is_unwritten_file(drifted: &Value, directory: &Path, top: &Path) -> bool {
+    let file = drifted["change"]["before"]["filename"]
+        .as_str()
+        .map(|name| formwork_hcl::lexical(&directory.join(name)));
+    ["local_file", "local_sensitive_file"].iter().any(|kind| drifted["type"] == *kind)
+        && file.is_some_and(|file| file.starts_with(top) && !file.exists())
+}
+
+/// The paths at which two values differ. A list is one value, unless it has one block.
+fn differences(old: &Value, new: &Value, path: &[String]) -> Vec<Vec<String>> {
+    let is_block = |value: &Value| value[0].is_object() && value[1].is_null();
+    let names = match (old, new) {
+        _ if is_alike(old, new) => return Vec::new(),
+        (Value::Object(_), Value::Object(_)) => keys([old, new]),
+        _ if is_block(old) && is_block(new) => ["0"].into(),
+        _ => return vec![path.to_vec()],
+    };
+    let below = |name: &str| {
+        let step = [name.to_owned()];
+        differences(at(old, &step), at(new, &step), &[path, &step].concat())
+    };
+    names.into_iter().flat_map(below).collect()
+}
+
+/// The part of a value, or of its marks, at such a path.
+fn at<'v>(value: &'v Value, path: &[String]) -> &'v Value {
+    path.iter().fold(value, |value, step| if value.is_array() { &value[0] } else { marks_at(value, step) })
+}
