@@ -8,6 +8,7 @@ use crate::exit::Exit;
 use crate::ui::json;
 use formwork_client::project::lock::{FILE, Lock};
 use formwork_client::project::schemas;
+use std::path::Path;
 
 pub(super) async fn run(global: &Global, no_verify: bool) -> Result<Exit, CommandError> {
     let Some((root, lock)) = plugin::current_project()? else {
@@ -16,7 +17,7 @@ pub(super) async fn run(global: &Global, no_verify: bool) -> Result<Exit, Comman
         )));
     };
     if plugin::install_locked(&lock, no_verify).await? == Exit::Interrupted
-        || install_terraform(global, &lock).await? == Exit::Interrupted
+        || install_terraform(global, &root, &lock).await? == Exit::Interrupted
     {
         return Ok(Exit::Interrupted);
     }
@@ -26,9 +27,10 @@ pub(super) async fn run(global: &Global, no_verify: bool) -> Result<Exit, Comman
     Ok(Exit::Done)
 }
 
-/// Installs the modules, and then the providers, whose installation needs the rest of the project.
+/// Installs the modules, and then the providers, whose installation needs the rest of the project. The lock files of its
+/// root modules choose their versions.
 #[cfg(feature = "terraform")]
-async fn install_terraform(global: &Global, lock: &Lock) -> Result<Exit, CommandError> {
+async fn install_terraform(global: &Global, root: &Path, lock: &Lock) -> Result<Exit, CommandError> {
     use crate::args::{Module, ModuleInstall, Provider, ProviderInstall, ProviderSources};
     if !lock.modules().is_empty() {
         let command = Module::Install(ModuleInstall { registry: None, json: false });
@@ -36,7 +38,7 @@ async fn install_terraform(global: &Global, lock: &Lock) -> Result<Exit, Command
             return Ok(Exit::Interrupted);
         }
     }
-    if lock.provider_versions().is_empty() {
+    if Box::pin(super::root::follow_roots(root)).await?.is_empty() && lock.provider_versions().is_empty() {
         return Ok(Exit::Done);
     }
     let command = Provider::Install(ProviderInstall { sources: ProviderSources::default(), json: false });
@@ -44,6 +46,6 @@ async fn install_terraform(global: &Global, lock: &Lock) -> Result<Exit, Command
 }
 
 #[cfg(not(feature = "terraform"))]
-fn install_terraform(_: &Global, _: &Lock) -> std::future::Ready<Result<Exit, CommandError>> {
+fn install_terraform(_: &Global, _: &Path, _: &Lock) -> std::future::Ready<Result<Exit, CommandError>> {
     std::future::ready(Ok(Exit::Done))
 }

@@ -72,7 +72,7 @@ impl ReadingRoot<'_> {
     /// Finds the stack of each state that it reads. Without a server, nothing is linked.
     pub(crate) fn link(&self, lookups: &Lookups) -> Result<Linked, ClientError> {
         let mut linked = Linked::default();
-        if !lookups.has_server() {
+        if !lookups.may_link() {
             return Ok(linked);
         }
         for read in state_reads(&self.code.modules, self.inputs, self.workspace) {
@@ -83,7 +83,7 @@ impl ReadingRoot<'_> {
                 backend: read.backend.clone(),
                 address: location.as_ref().map(|own| address_of(backend, own, &self.code.directory)),
                 projects: (backend == LOCAL_BACKEND).then(|| checkout.project_ids()),
-                candidates: Vec::new(),
+                ..StateQuestion::default()
             };
             let mut roots = lookups.imported_roots(&question)?;
             let mut neighbour = None;
@@ -97,7 +97,10 @@ impl ReadingRoot<'_> {
                 }
             }
             match judge(roots, neighbour, self.own_stacks) {
-                Ok(Some(root)) => linked.add(root, read),
+                Ok(Some(root)) => {
+                    lookups.note_if_absent(&root);
+                    linked.add(root, read);
+                }
                 Ok(None) => {}
                 Err(reason) => {
                     if let (Reason::NoStack(_), Some(address)) = (&reason, &question.address) {

@@ -69,6 +69,9 @@ pub struct RootDescription {
     pub reads_states: bool,
     #[serde(skip)]
     pub code: RootCode,
+    /// The versions of its providers that its lock file has, by the names of their plugins.
+    #[serde(skip)]
+    pub providers: BTreeMap<String, String>,
     /// The names of its variables.
     #[serde(skip)]
     pub variables: Vec<String>,

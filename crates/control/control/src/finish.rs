@@ -7,7 +7,7 @@ use formwork_commands::records::formations::retry::FailedDeploy;
 use formwork_commands::records::formations::{
     FormationDoc, FormationStatus, PendingDeploy, TYPE as FORMATION, live_link,
 };
-use formwork_commands::records::stacks::{STACK, confirmed, emptied};
+use formwork_commands::records::stacks::{STACK, absent_roots, confirmed, emptied};
 use formwork_commands::records::unmanaged::found_id;
 use formwork_commands::template::{Lineage, RevisionSource, forget_revisions, keep_revision};
 use formwork_core_model::{
@@ -46,6 +46,7 @@ impl Hooks for Finisher {
         for stack in &ending.plan.stacks {
             let Some(object) = self.reader.object(stack.id.as_str()).await? else { continue };
             if object.type_name == STACK {
+                writes.extend(absent_roots::ending_writes(&*self.reader, &object, ending).await?);
                 // A forma's stack that the operation has emptied is deleted, with all records about it.
                 if let Some(deletion) = emptied(&*self.reader, stack, &object, ending).await? {
                     writes.extend([deletion, formwork_deploy::authorise::forgotten_guest(&stack.id)]);

@@ -62,6 +62,9 @@ pub struct Forma {
     pub sensitive_variables: Vec<SensitiveVariable>,
     /// The Terraform states that its root modules take the place of.
     pub root_states: Vec<crate::RootState>,
+    /// The versions of providers that the lock files of some stacks have, by the stacks' labels and the plugins' names.
+    /// They take precedence over those of the request.
+    pub stack_providers: BTreeMap<String, BTreeMap<String, String>>,
     /// For a request of planned outputs: references to its resources from roots downstream, by any names. The answer names
     /// those that are not known before the apply.
     pub root_inputs: IndexMap<Arc<str>, Expr>,

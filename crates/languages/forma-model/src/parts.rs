@@ -226,6 +226,8 @@ impl Forma {
             selection: self.selection.clone(),
             inputs: part.inputs.clone(),
             lookups: part.lookups.clone(),
+            root_states: self.root_states.iter().filter(|own| part.has_stack(&own.stack)).cloned().collect(),
+            stack_providers: self.stack_providers.clone(),
             parts: vec![part.clone()],
             source_map: Arc::clone(&self.source_map),
             ..Self::default()

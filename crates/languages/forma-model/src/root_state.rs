@@ -15,6 +15,10 @@ pub struct RootState {
     pub backend: String,
     /// A digest of the backend, the key and the workspace; `None` if the code does not have them all.
     pub address: Option<String>,
+    /// Whether `-backend-config` has led to another address than the code.
+    pub is_overridden: bool,
+    /// Whether the user says that this state has no objects, so that the root may be created.
+    pub is_new: bool,
 }
 
 /// The question which roots have taken the place of a state. It is the `arguments` of a lookup of [`Self::KIND`].
@@ -29,6 +33,8 @@ pub struct StateQuestion {
     pub projects: Option<Vec<String>>,
     /// The roots in the caller's checkout whose code leads to this state.
     pub candidates: Vec<RootCandidate>,
+    /// In place of all that: a declared root, which matches if it is [absent](ImportedRoot::is_absent).
+    pub declared: Option<RootState>,
 }
 
 impl StateQuestion {
@@ -60,6 +66,8 @@ pub struct ImportedRoot {
     pub label: String,
     /// Whether it has this very state. Otherwise it only has the same type of backend, and one of the keys is not known.
     pub is_match: bool,
+    /// Whether it was destroyed, or is new and has not been applied.
+    pub is_absent: bool,
     /// The Terraform types of its outputs, by name, where JSON does not show them.
     pub output_types: Json,
 }

@@ -12,10 +12,11 @@ use formwork_api::view::decode;
 use formwork_api::{HttpMethod, StateEntry};
 use formwork_client::project::definition::nearest_project;
 use formwork_diagnostics::text;
-use formwork_forma::{Forma, Resource};
+use formwork_forma::{Forma, Resource, StateQuestion};
 use formwork_hcl::TopLevelBlock;
 use formwork_model::MODULE_TYPE;
 use formwork_plugin_terraform::state_file::StateFile;
+use serde_json::json;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -100,7 +101,10 @@ pub(crate) async fn check_backends(
         warn_of_selection(&root, &workspace)?;
         let Some(backend) = Backend::from_root(&root, &workspace) else { continue };
         let stack = &call.stack;
-        if is_managed(session, forma, call, arguments.project_id.as_deref()).await? {
+        let project_id = arguments.project_id.as_deref();
+        if is_managed(session, forma, call, project_id).await?
+            || is_absent(session, forma, call, project_id).await?
+        {
             if matches!(backend, Backend::Block { .. }) {
                 notice::warn(&format!(
                     "{backend} is not read or written. Delete the block once that backend is retired"
@@ -125,6 +129,23 @@ pub(crate) async fn check_backends(
         notice::warn(&message);
     }
     Ok(())
+}
+
+/// Whether Formwork has destroyed a root, or was told that it is new. Its backend then has no objects.
+async fn is_absent(
+    session: &Session,
+    forma: &Forma,
+    call: &Resource,
+    project_id: Option<&str>,
+) -> Result<bool, CommandError> {
+    let own =
+        forma.root_states.iter().find(|own| *own.stack == *call.stack && own.label == call.label.as_str());
+    let question = StateQuestion { declared: own.cloned(), ..StateQuestion::default() };
+    let body =
+        json!({ "project_id": project_id, "kind": StateQuestion::KIND, "name": "", "arguments": question });
+    let answer =
+        send_request(session, HttpMethod::Post, "/lookups", &[], Some(&body), &Arc::default()).await?;
+    Ok(answer["roots"][0]["is_match"] == true)
 }
 
 /// Warns if `workspace select` chose another workspace, unless the user has chosen among environments.

@@ -9,7 +9,7 @@ mod variables;
 
 pub(super) use backend::{Backend, check_backends, check_workspaces, is_managed, property};
 pub(super) use formwork_client::variable_text::automatic_files;
-pub(super) use providers::{missing_providers, prepare};
+pub(super) use providers::{follow_roots, missing_providers, prepare};
 pub(super) use saved_plan::{check_checkout, check_checkout_of_review, note_saving};
 
 use super::{module, provider};
@@ -198,6 +198,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
             .values()
             .any(|module| module.configuration.remote_states().next().is_some()),
         code,
+        providers: providers::pinned_versions(&root, &bundle),
         working_directory,
         source: source.clone(),
         checksum,

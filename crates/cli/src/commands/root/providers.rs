@@ -3,10 +3,10 @@
 use super::Root;
 use crate::args::{Command, ProviderSources, Static, all_flags};
 use crate::commands::project;
-use crate::commands::provider::{self, ProviderRequest};
+use crate::commands::provider::{self, InstalledProvider, ProviderRequest};
 use crate::context::context;
 use crate::error::{CommandError, ProviderError};
-use crate::ui::{notice, say};
+use crate::ui::say;
 use formwork_client::forma::all::listed_files;
 use formwork_client::project::definition::nearest_project;
 use formwork_client::project::lock::{self, Lock, LockedPlugin};
@@ -45,10 +45,13 @@ pub(crate) async fn prepare(command: &Command) -> Result<(), CommandError> {
     let projects: BTreeSet<PathBuf> =
         files.iter().filter_map(|file| nearest_project(file.canonicalize().ok()?.parent()?)).collect();
     for directory in &projects {
-        prepare_project(directory).await?;
+        let pins = follow_roots(directory).await?;
+        if !pins.is_empty() {
+            project::pin(directory, &pins).await?;
+        }
     }
     if matches!(command, Command::Static(command) if all_flags(command).is_some()) {
-        crate::context::use_providers(shared_versions(&projects)?);
+        crate::context::use_providers(newest_versions(&projects));
     }
     Ok(())
 }
@@ -58,67 +61,67 @@ fn names_root_class(file: &Path) -> bool {
     file.is_file() && std::fs::read_to_string(file).is_ok_and(|text| text.contains("RootDirectory"))
 }
 
-/// The locked versions of the providers of several projects. One plan has one version of each, and a newer one would write
-/// states that the other project could not read alone.
-fn shared_versions(projects: &BTreeSet<PathBuf>) -> Result<BTreeMap<String, String>, CommandError> {
-    let mut versions: BTreeMap<String, (String, &Path)> = BTreeMap::new();
-    for project in projects {
-        let Ok(Some(lock)) = Lock::read(project) else { continue };
-        for (name, version) in lock.provider_versions() {
-            let (known, first) = versions.entry(name.clone()).or_insert_with(|| (version.clone(), project));
-            if *known != version {
-                return Err(CommandError::Unavailable(format!(
-                    "`{}` locks {name} {known} and `{}` locks {version}, but one plan has one version of a provider. Upgrade \
-                     the older one with `tofu init -upgrade -backend=false` in its root module, or else with `formwork \
-                     provider upgrade`",
-                    first.display(),
-                    project.display()
-                )));
-            }
-        }
-    }
-    Ok(versions.into_iter().map(|(name, (version, _))| (name, version)).collect())
+/// The newest version of each provider that one of several projects locks. It serves the calls that concern no stack.
+fn newest_versions(projects: &BTreeSet<PathBuf>) -> BTreeMap<String, String> {
+    let locks = projects.iter().filter_map(|project| Lock::read(project).ok()?);
+    let mut all: Vec<(String, String)> = locks.flat_map(|lock| lock.provider_versions()).collect();
+    all.sort_by_key(|(_, version)| Version::parse(version).ok());
+    all.into_iter().collect()
 }
 
-/// The same for the project in one directory.
-async fn prepare_project(directory: &Path) -> Result<(), CommandError> {
+/// Installs the providers that the roots of a project have come to need, and updates its lock from theirs. Returns the
+/// new entries.
+pub(crate) async fn follow_roots(directory: &Path) -> Result<Vec<(String, LockedPlugin)>, CommandError> {
+    let mut all = Vec::new();
     // Evaluating the forma reports a lock or a root that cannot be read, if the command needs it.
-    let Ok(Some(lock)) = Lock::read(directory) else { return Ok(()) };
+    let Ok(Some(lock)) = Lock::read(directory) else { return Ok(all) };
     for source in lock.roots() {
         let Ok(root) = Root::read(directory, &directory.join(source)) else { continue };
         let Ok(bundle) = root.fetch(&[], None).await else { continue };
-        let pins = missing_providers(&root, &bundle, &ProviderSources::default()).await?;
-        if !pins.is_empty() {
-            project::pin(directory, &pins).await?;
-        }
-        for (name, entry) in pins {
-            say(format_args!("note: locked {name} {} in {}; commit that file", entry.version, lock::FILE));
+        for (name, entry) in missing_providers(&root, &bundle, &ProviderSources::default()).await? {
+            say(format_args!("note: `{}` follows the root module to {name} {}", lock::FILE, entry.version));
+            all.push((name, entry));
+            lock.clone().with(&all).write(directory)?;
         }
     }
-    Ok(())
+    Ok(all)
 }
 
 /// Installs the providers that the project has not locked in the root's versions, and returns their entries for the lock.
+/// That has one version of a provider, the newest of its roots'.
 pub(crate) async fn missing_providers(
     root: &Root,
     bundle: &Bundle,
     sources: &ProviderSources,
 ) -> Result<Vec<(String, LockedPlugin)>, CommandError> {
     let mut pins = Vec::new();
-    for request in requests(root, bundle)? {
+    for (request, is_older) in requests(root, bundle)? {
         let outcome = provider::ensure(ProviderRequest { sources: sources.clone(), ..request }).await?;
-        pins.push((outcome.provider.plugin().to_owned(), outcome.entry));
+        if !is_older {
+            pins.push((outcome.provider.plugin().to_owned(), outcome.entry));
+        }
     }
     Ok(pins)
 }
 
-/// Whether the project has locked each provider of a root.
+/// The versions in a root's lock file of the providers that it needs, by the names of their plugins.
+pub(super) fn pinned_versions(root: &Root, bundle: &Bundle) -> BTreeMap<String, String> {
+    // A lock file that cannot be read has been reported before the evaluation.
+    let ours = Lock::read(&root.project).ok().flatten().unwrap_or_default();
+    let theirs = TerraformLock::read(&root.directory.join(TERRAFORM_LOCK)).unwrap_or_default();
+    let pins = bundle.constraints.keys().filter_map(|address| theirs.find(&address.parse().ok()?));
+    let named = pins.filter_map(|pin| Some((locked(&ours, &pin.address)?.0, &pin.version)));
+    named.map(|(name, version)| (name.to_owned(), version.to_string())).collect()
+}
+
+/// Whether a root's providers need no installation.
 pub(super) fn are_locked(root: &Root, bundle: &Bundle) -> Result<bool, CommandError> {
     Ok(requests(root, bundle)?.is_empty())
 }
 
 /// A request for each provider whose locked version is not the one in Terraform's lock file, or else an acceptable one.
-fn requests(root: &Root, bundle: &Bundle) -> Result<Vec<ProviderRequest>, CommandError> {
+/// Each says whether it is for an older version than the locked one.
+fn requests(root: &Root, bundle: &Bundle) -> Result<Vec<(ProviderRequest, bool)>, CommandError> {
     let ours = Lock::read(&root.project)?.unwrap_or_default();
     let theirs = TerraformLock::read(&root.directory.join(TERRAFORM_LOCK)).map_err(ProviderError::from)?;
     let mut requests = Vec::new();
@@ -139,16 +142,12 @@ fn requests(root: &Root, bundle: &Bundle) -> Result<Vec<ProviderRequest>, Comman
         let wanted = pinned.map_or(accepted, Constraint::exactly);
         let mut request = ProviderRequest::new(address.clone(), ProviderSources::default());
         request.directory.clone_from(&root.directory);
+        let mut is_older = false;
         if let Some((name, entry, version)) = locked(&ours, &address) {
-            if wanted.is_any() || wanted.accepts(&version) {
-                continue;
-            } else if pinned.is_some_and(|pinned| *pinned < version)
-                && is_pinned_by_a_root(root, &ours, &address, &version)
-            {
-                notice::warn(&format!(
-                    "`{}` runs with {address} {version}, which another root module locks",
-                    root.source
-                ));
+            is_older = pinned.is_some_and(|pinned| *pinned < version);
+            let is_pinned = |own: &InstalledProvider| own.plugin() == name && Some(&own.version) == pinned;
+            let is_at_hand = is_older && provider::all_installed()?.iter().any(is_pinned);
+            if wanted.is_any() || wanted.accepts(&version) || is_at_hand {
                 continue;
             }
             request.plugin = Some(name.to_owned());
@@ -156,7 +155,7 @@ fn requests(root: &Root, bundle: &Bundle) -> Result<Vec<ProviderRequest>, Comman
                 entry.provider.iter().flat_map(|provider| provider.environment.clone()).collect();
         }
         request.constraint = Some(wanted).filter(|wanted| !wanted.is_any());
-        requests.push(request);
+        requests.push((request, is_older));
     }
     Ok(requests)
 }
@@ -166,13 +165,5 @@ fn locked<'l>(lock: &'l Lock, address: &Address) -> Option<(&'l str, &'l LockedP
     lock.entries().find_map(|(name, entry)| {
         let source: Address = entry.provider.as_ref()?.source.parse().ok()?;
         source.is_same_provider(address).then_some((name, entry, entry.version.parse().ok()?))
-    })
-}
-
-/// Whether any root of the same project pins this version. A project has one version of a provider, so the newest wins.
-fn is_pinned_by_a_root(root: &Root, lock: &Lock, address: &Address, version: &Version) -> bool {
-    lock.roots().iter().any(|source| {
-        let theirs = TerraformLock::read(&root.project.join(source).join(TERRAFORM_LOCK)).unwrap_or_default();
-        theirs.find(address).is_some_and(|pin| pin.version == *version)
     })
 }

@@ -48,6 +48,8 @@ pub(crate) struct LookupTrace {
     pub(crate) targets: BTreeSet<String>,
     /// The addresses of the states that its roots read, and whose roots are in the checkout but have no stack.
     pub(crate) missing_states: BTreeSet<String>,
+    /// The stacks of the roots that its own are linked to, and that were destroyed or have never been applied.
+    pub(crate) absent_roots: BTreeSet<String>,
     pub(crate) has_lookups: bool,
     pub(crate) reads_data: bool,
     /// The kind of the lookup that the server has rejected.

@@ -34,6 +34,7 @@ pub struct Lookups {
     check: Option<LookupCheck>,
     /// Whether the caller decides about the errors of a chart that has looked up too early.
     lets_charts_wait: bool,
+    is_unlinked: bool,
     /// The rules for a forma that is one among several.
     gate: Option<Arc<Gate>>,
     pub(crate) checkouts: crate::state_addresses::Checkouts,

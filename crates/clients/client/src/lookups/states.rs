@@ -5,9 +5,22 @@ use formwork_api::{ClientError, LookupRequest, TransportError};
 use formwork_forma::{ImportedRoot, StateQuestion};
 
 impl Lookups {
-    /// Whether lookups get real answers.
-    pub(crate) fn has_server(&self) -> bool {
-        matches!(self.source, AnswerSource::Server(_))
+    /// The same answers, for an evaluation whose roots are not planned, and so need no outputs of others.
+    #[must_use]
+    pub fn unlinked(self) -> Self {
+        Self { is_unlinked: true, ..self }
+    }
+
+    /// Whether roots get the outputs of the stacks that have the states which they read.
+    pub(crate) fn may_link(&self) -> bool {
+        !self.is_unlinked && matches!(self.source, AnswerSource::Server(_))
+    }
+
+    /// Lets `--all` apply an absent root before its reader, which needs the types of its outputs too.
+    pub(crate) fn note_if_absent(&self, root: &ImportedRoot) {
+        if let Some(gate) = self.gate.as_ref().filter(|_| root.is_absent) {
+            gate.trace().absent_roots.extend(root.stack.clone());
+        }
     }
 
     /// Notes that a root reads the state of one that has no stack yet, so that `--all` can apply that one first.

@@ -6,11 +6,11 @@ use crate::linked_states::{Linked, ReadingRoot};
 use crate::roots::{RootDescription, RootRequest, SensitiveVariable, VariableFile};
 use crate::state_addresses::own_state;
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{Diagnostic, Json};
+use formwork_core_model::{Diagnostic, ErrorCode, Json};
+use formwork_engine::versions::is_older;
 use formwork_forma::{Forma, RootState, has_frame};
 use formwork_hcl::Inputs;
 use parking_lot::Mutex;
-use pkl_core::ErrorCode;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode;
 use serde::Deserialize;
@@ -92,14 +92,17 @@ impl RootReader {
         }
     }
 
-    /// Lists in a forma the states that its roots take the place of. Returns the warnings about the states that they read.
+    /// Lists in a forma the states that its roots take the place of, and the versions of their providers. Returns the
+    /// warnings about the states that they read.
     pub(crate) fn add_states(&self, forma: &mut Forma) -> Vec<Diagnostic> {
         let answers = self.answers.lock();
         let links = self.links.lock();
         let roots: Vec<&RootDescription> = answers.values().flatten().collect();
         let mut warnings = Vec::new();
         for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-            let Some(RootDescription { code, source, .. }) = description_of(&root.properties, &roots) else {
+            let Some(RootDescription { code, source, providers, .. }) =
+                description_of(&root.properties, &roots)
+            else {
                 continue;
             };
             let (Some(workspace), Some(own)) =
@@ -107,6 +110,17 @@ impl RootReader {
             else {
                 continue;
             };
+            for (name, version) in providers {
+                let of_stack = forma.stack_providers.entry(root.stack.to_string()).or_default();
+                let known = of_stack.entry(name.clone()).or_insert_with(|| version.clone());
+                if known != version {
+                    let text = format!("One stack's roots lock {name} {known} and {version}. The newer runs");
+                    warnings.push(Diagnostic::warning(ErrorCode::InvalidValue, root.path.clone(), text));
+                }
+                if is_older(known, version) {
+                    known.clone_from(version);
+                }
+            }
             let state = own_state(&own.configuration, &code.inputs, &code.directory, workspace);
             forma.root_states.push(RootState {
                 stack: root.stack.to_string(),
@@ -210,7 +224,7 @@ impl ResourceReader for RootReader {
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         match self.answer(uri) {
             Ok(answer) => Ok(Some(Resource::Bytes(answer.to_string().into_bytes().into()))),
-            Err(message) => Err(ReadError::Told { code: ErrorCode::Parse, message, hint: None }),
+            Err(message) => Err(ReadError::Told { code: pkl_core::ErrorCode::Parse, message, hint: None }),
         }
     }
 }

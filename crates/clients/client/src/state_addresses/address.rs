@@ -48,6 +48,7 @@ pub fn initialised_state(declared: &mut RootState, root: &Path, workspace: &str)
         Some(record["backend"]["config"][name].clone())
     });
     if let Some(address) = state(declared.backend.clone(), config.as_ref(), root).address {
+        declared.is_overridden = declared.address.as_ref() != Some(&address);
         declared.address = Some(address);
     }
 }
@@ -88,6 +89,6 @@ mod tests {
         let record = r#"{"backend": {"type": "s3", "config": {"bucket": "b", "key": "k", "workspace_key_prefix": null}}}"#;
         fs::write(root.path().join(".terraform/terraform.tfstate"), record).expect("written");
         initialised_state(&mut partial, root.path(), "default");
-        assert_eq!(partial, state_of("bucket = \"b\"\nkey = \"k\""));
+        assert_eq!(partial, RootState { is_overridden: true, ..state_of("bucket = \"b\"\nkey = \"k\"") });
     }
 }

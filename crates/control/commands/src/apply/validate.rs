@@ -72,6 +72,7 @@ impl Formae {
                 on_failure: OnFailure::Continue,
                 catalog: &*self.services.catalog,
             };
+            self.planner.pin_versions(project, forma)?;
             let result = validate_roots(&self.services, &desired(forma, &request)).await;
             if result.found.has_errors() {
                 Err(ControlError::invalid_template(&result.found))

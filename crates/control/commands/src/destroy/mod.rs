@@ -606,7 +606,10 @@ impl Formae {
         };
         // Choose the versions of providers before planning.
         match request.what.forma() {
-            Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
+            Some(forma) => {
+                self.planner.pin_versions(project, forma)?;
+                self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?;
+            }
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
         let purpose = Purpose::Destroy.before_review(intent, principal, project, &stacks);

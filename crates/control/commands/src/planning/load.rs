@@ -212,6 +212,17 @@ fn declares_target(desired: &Desired, target: &Row) -> bool {
 }
 
 impl FormaPlanner {
+    /// Gives a forma's stacks the versions of providers that their own lock files have.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if they cannot be in one plan.
+    pub fn pin_versions(&self, project: &ProjectId, forma: &Forma) -> Result<(), ControlError> {
+        let pinned = forma.stack_providers.iter().map(|(stack, own)| (stack_id(project, stack), own.clone()));
+        let declared = forma.resources.iter().filter(|own| forma.stack_providers.contains_key(&*own.stack));
+        let declared = declared.map(|own| (stack_id(project, &own.stack), &own.type_name));
+        self.pipeline.versions.pin(pinned.collect(), declared)
+    }
+
     /// Authorises a forma's stacks and outputs. Planning adds the rest.
     ///
     /// # Errors
@@ -232,6 +243,7 @@ impl FormaPlanner {
                 .authoriser
                 .authorise(principal, project, purpose, Effects::on_stacks(stacks))
                 .await?;
+            self.pin_versions(project, forma)?;
             self.pipeline.versions.adopt_to_apply(ids).await?;
             let outputs: Vec<_> =
                 forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();

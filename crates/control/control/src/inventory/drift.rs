@@ -257,6 +257,7 @@ impl DriftReports {
         let mut rows = self.idle_rows(caller, id).await?;
         let mut is_unapplied = is_forma_stack(id) && !rows.iter().any(Row::is_live);
         if let Some(forma) = source {
+            self.planner.pin_versions(project, forma)?;
             self.pipeline.versions.adopt([id.clone()].into()).await?;
             let own: Vec<&Row> = rows.iter().collect();
             Box::pin(self.planner.declare_roots(caller, project, forma, &own, &own)).await?;

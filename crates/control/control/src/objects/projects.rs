@@ -7,6 +7,7 @@ use formwork_access::projects::{
     Project, ProjectDoc, TYPE, all, check_project_exists, load_project, missing, project_ids,
 };
 use formwork_access::{Authoriser, membership};
+use formwork_commands::records::stacks::absent_roots;
 use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId};
 use formwork_iam::{Context, Srn};
 use formwork_identity::Principal;
@@ -218,6 +219,9 @@ impl Projects {
                 formwork_deploy::sent_code::delete_all(tx, &project)?;
                 formwork_deploy::start::input_files::delete_all(tx, &project)?;
                 formwork_deploy::shared::secrets::former_secrets::delete_all(tx, &project)?;
+                for root in tx.list(&ListQuery::of_type(absent_roots::TYPE).in_project(&project))?.items {
+                    tx.delete(&root.id)?;
+                }
                 tx.delete(&formwork_deploy::assess::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;
                 tx.audit(record).map(|()| Json::Null)

@@ -53,6 +53,34 @@ impl VersionKeeper {
         Ok(self.versions().adopt_to_apply(&stacks).await?)
     }
 
+    /// Gives stacks the versions of their own lock files, for when they are adopted. `declared` are the stacks and the
+    /// types of the request's resources.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if resources of one provider would have two versions, since a plan has one schema of a type.
+    pub fn pin<'t>(
+        &self,
+        pinned: BTreeMap<StackId, ProviderVersions>,
+        declared: impl Iterator<Item = (StackId, &'t TypeName)>,
+    ) -> Result<(), ControlError> {
+        let mut schemas = ProviderVersions::new();
+        for (stack, type_name) in declared {
+            if let Some(provider) = self.versions().providers().iter().find(|own| own.serves(type_name))
+                && let Some(version) = pinned.get(&stack).and_then(|own| own.get(&provider.name))
+                && let Some(other) = schemas.insert(provider.name.clone(), version.clone())
+                && other != *version
+            {
+                return Err(ControlError::validation(format!(
+                    "Resources in Pkl use the versions {other} and {version} of the provider {}, and only modules may \
+                     differ within one plan. Upgrade the older one, or apply the formae separately.",
+                    provider.address
+                )));
+            }
+        }
+        VersionChoice::current().pin(pinned, schemas);
+        Ok(())
+    }
+
     /// The request's choice, to be saved with its plan.
     pub fn saved(&self) -> Option<SavedVersions> {
         self.versions().saved()
@@ -139,7 +167,7 @@ impl VersionKeeper {
     async fn check_not_older(&self, stack: &StackId, name: &str) -> Result<(), ControlError> {
         let stored = self.versions().for_stack(stack).await?;
         for provider in self.versions().providers() {
-            let version = provider.chosen_version();
+            let version = VersionChoice::current().for_stack(stack).enter(|| provider.chosen_version());
             let Some(applied) =
                 stored.applied.get(&provider.name).filter(|applied| is_older(&version, applied))
             else {
@@ -161,7 +189,7 @@ impl VersionKeeper {
                 return Err(ControlError::validation(format!(
                     "Cannot use version {version} of the provider {} for `{name}`: the newer version {writer} has \
                      written its state. Run `formwork provider upgrade {}@{writer}`, or restore the `formwork.lock` \
-                     that has that version, and plan again.",
+                     that has that version, and plan again. A root module needs it in its `.terraform.lock.hcl`.",
                     provider.address, provider.name
                 )));
             }

@@ -4,7 +4,8 @@ use crate::consult::provider_checks::{MessageRedactor, display_message};
 use formwork_core_model::group::is_root;
 use formwork_core_model::reserved::{PROVIDERS, TARGET, WARNING};
 use formwork_core_model::{
-    Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret, TargetName,
+    Desired, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, ResourceDesired, Secret, StackId,
+    TargetName,
 };
 use formwork_engine::versions::VersionChoice;
 use formwork_plugin::ValidateRequest;
@@ -28,16 +29,17 @@ pub struct RootValidation {
 /// Validates the code of the declared roots. That starts their providers on this machine, so call it only for its operator.
 pub async fn validate_roots(services: &Services, desired: &Desired) -> RootValidation {
     let mut result = RootValidation::default();
-    for root in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-        if !is_root(&root.type_name, &root.properties) {
-            continue;
-        }
+    let all = desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(move |own| (stack, own)));
+    let roots: Vec<_> = all.filter(|(_, own)| is_root(&own.type_name, &own.properties)).collect();
+    for (stack, root) in roots {
         let path = root.properties_path.key(CODE_PROPERTIES[0]);
         let about =
             |text: &str| display_message(&format!("`{}`: {text}", root.label), &MessageRedactor::default());
         let warning = |text: &str| Diagnostic::warning(ErrorCode::InvalidValue, path.clone(), about(text));
         let answer = match services.registry.plugin(&root.type_name) {
-            Some(plugin) => plugin.validate(request(root, desired)).await.map_err(|error| error.to_string()),
+            Some(plugin) => {
+                plugin.validate(request(&stack.id, root, desired)).await.map_err(|error| error.to_string())
+            }
             None => Err("the plugin that runs it is not loaded".to_owned()),
         };
         let problems = answer.unwrap_or_else(|reason| {
@@ -60,7 +62,7 @@ pub async fn validate_roots(services: &Services, desired: &Desired) -> RootValid
 }
 
 /// The request with a root's code and, under [`TARGET`], a configuration that names its checkout.
-fn request(root: &ResourceDesired, desired: &Desired) -> ValidateRequest {
+fn request(stack: &StackId, root: &ResourceDesired, desired: &Desired) -> ValidateRequest {
     let plain = |value: &Expr, name: &str| -> Json {
         value.at(&Path::of([name])).and_then(Expr::into_plain).unwrap_or_default()
     };
@@ -69,7 +71,7 @@ fn request(root: &ResourceDesired, desired: &Desired) -> ValidateRequest {
     let target = resources.find(|resource| resource.is_target() && Some(resource.label.as_str()) == name);
     let config = target.and_then(|target| target.as_target().config());
     let directory = config.map(|config| plain(&config, WORKING_DIRECTORY));
-    let versions = VersionChoice::current().versions();
+    let versions = VersionChoice::current().for_stack(stack).versions();
 
     let mut properties =
         json!({ TARGET: { "Targets": {}, WORKING_DIRECTORY: directory, PROVIDERS: versions } });

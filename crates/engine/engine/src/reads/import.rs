@@ -8,6 +8,7 @@ use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
 use crate::targets::Config;
+use crate::versions::VersionChoice;
 use formwork_core_model::{Failure, Path, Row, RowId, Secret, SecretSlots, Stored, Timestamp};
 use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported};
 use futures_util::StreamExt as _;
@@ -58,9 +59,9 @@ impl Observer {
             let (Some(object), Some(question)) = (&row.current, questions.remove(&row.id)) else { continue };
             let config = configs.get(&(row.stack.clone(), object.target.clone())).cloned();
             let config = config.unwrap_or_else(|| Ok(Config::default()));
-            let request = &request;
-            asked
-                .push(async move { (row.id.clone(), self.import_one(request, row, config, question).await) });
+            let choice = VersionChoice::current().for_stack(&row.stack);
+            let answer = choice.scope(self.import_one(&request, row, config, question));
+            asked.push(async move { (row.id.clone(), answer.await) });
         }
         stream::iter(asked).buffer_unordered(MAX_READS).collect().await
     }

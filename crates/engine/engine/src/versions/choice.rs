@@ -4,13 +4,13 @@
 //! needs one.
 //!
 //! The general versions are the request's own. A stack is adopted if the request declares it, and it then gets
-//! those; any other stack keeps the versions that it was last applied with.
+//! those, apart from the ones that its own lock file pins. Any other stack keeps the versions that it was last applied with.
 
 use super::{ProviderVersions, StackVersions};
 use formwork_core_model::StackId;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 tokio::task_local! {
@@ -24,6 +24,7 @@ pub struct SavedVersions {
     pub(super) versions: ProviderVersions,
     pub(super) is_unlocked: bool,
     pub(super) adopted: BTreeSet<StackId>,
+    pub(super) pinned: BTreeMap<StackId, ProviderVersions>,
 }
 
 /// The versions of a request or an operation. The default asks for none.
@@ -51,6 +52,8 @@ pub(super) struct ChoiceState {
     pub(super) general: ProviderVersions,
     /// The stacks that the request declares.
     pub(super) adopted: BTreeSet<StackId>,
+    /// The versions in the lock files of single stacks.
+    pub(super) pinned: BTreeMap<StackId, ProviderVersions>,
     pub(super) loaded: HashMap<StackId, Arc<StackVersions>>,
 }
 
@@ -106,16 +109,24 @@ impl VersionChoice {
         self.state().adopted.contains(stack)
     }
 
-    /// The choice for calls about a stack whose versions are loaded. Any other gets the general versions.
-    pub(crate) fn for_stack(&self, stack: &StackId) -> Self {
+    /// Gives stacks their own versions once they are adopted, and the request those of `schemas`.
+    pub fn pin(&self, stacks: BTreeMap<StackId, ProviderVersions>, schemas: ProviderVersions) {
+        let mut state = self.state();
+        state.pinned = stacks;
+        state.requested.extend(schemas);
+    }
+
+    /// The choice for calls about a stack whose versions are loaded or pinned. Any other gets the general versions.
+    #[must_use]
+    pub fn for_stack(&self, stack: &StackId) -> Self {
         let state = self.state();
         let mut of_stack = None;
-        if let Some(loaded) = state.loaded.get(stack)
-            && !state.adopted.contains(stack)
-            && loaded.usable.iter().any(|(name, version)| state.general.get(name) != Some(version))
+        let followed = state.loaded.get(stack).filter(|_| !state.adopted.contains(stack));
+        if let Some(own) = followed.map(|loaded| &loaded.usable).or(state.pinned.get(stack))
+            && own.iter().any(|(name, version)| state.general.get(name) != Some(version))
         {
             let mut versions = state.general.clone();
-            versions.extend(loaded.usable.clone());
+            versions.extend(own.clone());
             of_stack = Some(Arc::new(versions));
         }
         Self { shared: Arc::clone(&self.shared), of_stack }

@@ -140,7 +140,8 @@ impl<'a> Versions<'a> {
         }
         let choice = VersionChoice::current();
         let state = choice.state();
-        Some(SavedVersions { versions, is_unlocked: state.is_unlocked, adopted: state.adopted.clone() })
+        let (adopted, pinned) = (state.adopted.clone(), state.pinned.clone());
+        Some(SavedVersions { versions, is_unlocked: state.is_unlocked, adopted, pinned })
     }
 
     /// Gives the request the choice of a saved plan in place of its own.
@@ -150,6 +151,7 @@ impl<'a> Versions<'a> {
     pub async fn restore(self, saved: &SavedVersions) -> Result<(), StoreError> {
         let choice = VersionChoice::current();
         choice.state().requested.clone_from(&saved.versions);
+        choice.state().pinned.clone_from(&saved.pinned);
         self.adopt(&saved.adopted).await?;
         let mut state = choice.state();
         state.is_unlocked = saved.is_unlocked && !state.has_locked_stack();
@@ -166,7 +168,7 @@ impl<'a> Versions<'a> {
                 }
             }
         }
-        SavedVersions { versions, is_unlocked: true, adopted }
+        SavedVersions { versions, is_unlocked: true, adopted, ..SavedVersions::default() }
     }
 
     /// Forgets the loaded stacks, since a request may plan again. Returns the newest usable versions of these.

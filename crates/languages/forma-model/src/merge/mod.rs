@@ -207,6 +207,7 @@ impl Merger {
         }
         self.merged.sensitive_variables.extend(forma.sensitive_variables);
         self.merged.root_states.extend(forma.root_states);
+        self.merged.stack_providers.extend(forma.stack_providers);
         self.merged.waiting.extend(forma.waiting);
         self.merged.observers.extend(forma.observers);
         self.merged.parts.push(part);

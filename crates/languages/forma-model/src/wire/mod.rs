@@ -94,6 +94,8 @@ struct Document {
     #[serde(default)]
     root_states: Vec<crate::RootState>,
     #[serde(default)]
+    stack_providers: BTreeMap<String, BTreeMap<String, String>>,
+    #[serde(default)]
     root_inputs: IndexMap<Arc<str>, Json>,
     #[serde(default)]
     parts: Vec<DeclaredPart>,
@@ -279,6 +281,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         package_versions: document.package_versions,
         sensitive_variables: document.sensitive_variables,
         root_states: document.root_states,
+        stack_providers: document.stack_providers,
         root_inputs: reader.outputs(document.root_inputs, &Path::root())?,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),

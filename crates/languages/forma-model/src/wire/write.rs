@@ -95,6 +95,10 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
             json!(Some(&forma.package_versions).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
         ),
         (
+            "StackProviders",
+            json!(Some(&forma.stack_providers).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
+        ),
+        (
             "RootStates",
             json!(Some(&forma.root_states).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
         ),

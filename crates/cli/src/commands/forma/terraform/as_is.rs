@@ -12,6 +12,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
+use formwork_api::FormaMode;
 use formwork_client::forma::Evaluated;
 use formwork_client::project::lock::Lock;
 use formwork_client::session::Need;
@@ -78,7 +79,9 @@ impl AsIs<'_> {
         // The state may have objects of a provider that the code no longer names.
         let mut chooser = VersionChooser { lock: Lock::read(out)?.unwrap_or_default().with(&pins), pins };
         let instances = self.input.iter().flat_map(|input| &input.state.instances);
-        for source in instances.map(|instance| &instance.provider.source).collect::<BTreeSet<_>>() {
+        let mut unnamed: BTreeSet<_> = instances.map(|instance| &instance.provider.source).collect();
+        unnamed.retain(|source| !bundle.constraints.keys().any(|named| source.ends_with(named.as_str())));
+        for source in unnamed {
             chooser.plugin(source, &self.root.directory, sources).await?;
         }
         crate::context::use_providers(chooser.lock.with(&chooser.pins).provider_versions());
@@ -126,28 +129,38 @@ forma {{
         )
     }
 
-    /// Adopts the state, and plans the forma.
+    /// Adopts the state, and plans the forma. A root without a state is not planned, since its inputs may not exist yet.
     async fn adopt(&self, session: &Session, bundle: &Bundle) -> Result<Exit, CommandError> {
         let arguments = self.arguments;
         let lookups = lookups::through(session, arguments.project_id.as_ref(), arguments.take_over);
+        let lookups = if self.input.is_some() { lookups } else { lookups.unlinked() };
         // An environment names the files, but cannot name a pipe.
         let mut paths = arguments.var_file.clone();
         paths.retain(|path| self.environment.is_none() || formwork_client::files::is_pipe(path));
         let Evaluated { mut forma, drawn } =
             load_forma(&self.main, &VarFiles { paths }, &arguments.property, "apply", "reconcile", &lookups)?;
         let call = self.declared(&forma)?;
-        let adoption = self.adoption(call)?;
+        let label = call.label.clone();
+        let adoption = self.input.map(|input| self.adoption(call, input)).transpose()?;
         let is_repeated = root::is_managed(session, &forma, call, arguments.project_id.as_deref()).await?;
         sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
         let plain = apply_command(arguments, &forma);
         for state in forma.root_states.iter_mut().filter(|state| state.stack == arguments.stack) {
             initialised_state(state, &self.root.directory, &self.workspace);
+            state.is_new = self.input.is_none() && state.label == label.as_str();
         }
-        // An empty state records that a root with a backend is new.
-        if self.input.is_some() || self.backend.is_some() {
-            forma.selection.adopt = vec![adoption];
-            let work = workflow(arguments, &self.main, arguments.simulate)?;
-            let adopted = work.run(session, apply_command(arguments, &forma), Arc::clone(&drawn)).await;
+        if self.input.is_some() || self.backend.is_some() && !is_repeated {
+            let mut work = workflow(arguments, &self.main, arguments.simulate)?;
+            forma.selection.adopt = Vec::from_iter(adoption);
+            let mut command = apply_command(arguments, &forma);
+            if self.input.is_none() {
+                // A patch without resources records only that the root is new.
+                let stacks = json!([{ "Label": arguments.stack }]);
+                command.forma = Some(json!({ "Stacks": stacks, "RootStates": forma.root_states }));
+                command.mode = Some(FormaMode::Patch);
+                work.question = "Add this root module?";
+            }
+            let adopted = work.run(session, command, Arc::clone(&drawn)).await;
             if arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
                 note(&format!(
                     "The import is not complete. To complete it, run `{} {VERB}` again.",
@@ -159,6 +172,10 @@ forma {{
         unfinished_import::end(&self.main)?;
         if let Some(name) = &self.environment {
             environment::finish(&arguments.out, name)?;
+        }
+        if self.input.is_none() {
+            note(&format!("\n{}\n{}", self.summary(is_repeated), self.advice(bundle, false)));
+            return Ok(Exit::Done);
         }
         note(&format!("\n{} Planning {}:", self.summary(is_repeated), self.main.display()));
         let work = PlanWorkflow { verb: "plan", ..workflow(arguments, &self.main, true)? };
@@ -202,15 +219,11 @@ forma {{
     }
 
     /// The adoption of the state by a root.
-    fn adoption(&self, call: &Resource) -> Result<Adoption, CommandError> {
-        let state = if let Some(input) = self.input {
+    fn adoption(&self, call: &Resource, input: &Input) -> Result<Adoption, CommandError> {
+        let state =
             serde_json::from_str(input.text.expose().trim_start_matches('\u{feff}')).map_err(|_| {
                 CommandError::Unavailable("the state is not valid JSON; nothing was imported".to_owned())
-            })?
-        } else {
-            let lineage = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
-            json!({ "version": 4, "serial": 0, "lineage": lineage, "outputs": {}, "resources": [] })
-        };
+            })?;
         Ok(Adoption {
             stack: self.arguments.stack.clone(),
             type_name: call.type_name.clone(),

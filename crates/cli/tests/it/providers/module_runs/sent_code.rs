@@ -714,6 +714,12 @@ fn an_imported_root_can_be_planned_without_the_permission_to_send() {
     let colleague = team.user("colleague", &DEVELOPER);
     team.checkout.0.declare(ROOT_FORMA).expect("written");
     team.edit("main.tf", "terraform {\n  backend \"local\" {}\n}\n");
-    team.run(0, &developer, "import terraform --new --as-is --source site --stack s --out . --yes").ok();
+    team.edit("old.tfstate", r#"{"version": 4, "serial": 0, "lineage": "a", "resources": []}"#);
+    team.run(
+        0,
+        &developer,
+        "import terraform site/old.tfstate --as-is --source site --stack s --out . --yes",
+    )
+    .ok();
     team.run(0, &colleague, "plan").ok();
 }

@@ -14,6 +14,7 @@ use crate::error::{AllError, LoadError};
 use crate::forma::Evaluated;
 use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::unchecked_warning;
+use crate::locked_providers::versions_near;
 use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_referent};
 use formwork_api::StackOutputs;
 use formwork_core_model::{Diagnostics, ProjectId, RefTarget, SourceMap};
@@ -266,9 +267,14 @@ impl<'a> Assembly<'a> {
     }
 
     /// A forma as [`Forma::merge`] takes it. It also comes after the stacks whose values its outputs pass on, since no step
-    /// waits for those.
-    fn part(&self, at: usize, forma: Forma) -> (String, Forma, Vec<Arc<str>>) {
+    /// waits for those. Its stacks keep the providers of its own project.
+    fn part(&self, at: usize, mut forma: Forma) -> (String, Forma, Vec<Arc<str>>) {
         let listed = &self.entries[at].listed;
+        let locked = versions_near(&listed.file.canonicalize().unwrap_or_default()).unwrap_or_default();
+        for stack in self.graph.stacks(at).filter(|_| !locked.is_empty()) {
+            let of_roots = forma.stack_providers.remove(stack).unwrap_or_default();
+            forma.stack_providers.entry(stack.to_owned()).or_insert(locked.clone()).extend(of_roots);
+        }
         let declared = listed.after.iter().flat_map(|other| self.graph.stacks(*other));
         let mut after: Vec<Arc<str>> = declared.map(Arc::from).collect();
         for output in forma.all_outputs() {
@@ -553,8 +559,9 @@ impl<'a> Assembly<'a> {
                 found.insert(Awaited { stack: input.stack, output, resource: None });
             }
         }
-        let owners =
-            trace.missing_states.iter().filter_map(|own| self.graph.owner(&Name::State(own.clone())));
+        let states = trace.missing_states.iter().cloned().map(Name::State);
+        let names = states.chain(trace.absent_roots.iter().cloned().map(Name::Stack));
+        let owners = names.filter_map(|name| self.graph.owner(&name));
         found.extend(owners.filter(|owner| self.is_included(*owner)).flat_map(|owner| self.whole(owner)));
         found
     }

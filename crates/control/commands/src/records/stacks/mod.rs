@@ -3,6 +3,7 @@
 //! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin and
 //! what an apply has yet to confirm.
 
+pub mod absent_roots;
 pub(crate) mod dependents;
 pub mod expiry;
 pub mod guests;
@@ -232,7 +233,7 @@ impl Record for StackDoc {
     }
 
     fn links(&self) -> Vec<Link> {
-        [vec![listed()], root_states::links(&self.root_states)].concat()
+        [vec![listed()], root_states::links(self.root_states.values())].concat()
     }
 }
 
@@ -431,11 +432,13 @@ pub(crate) async fn stacks_labelled(
     try_join_all(labels.iter().map(|label| known_stack(services, project, label))).await
 }
 
-/// The writes that update stack records to match a forma. `shared` holds the named policies.
+/// The writes that update stack records to match a forma. `shared` holds the named policies, and `absent` the records of
+/// its roots that do not exist.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
-pub(super) fn record_writes(
+#[allow(clippy::too_many_arguments, reason = "it has one caller, which reads the records")]
+fn record_writes(
     services: &Services,
     forma: &Forma,
     mode: Mode,
@@ -443,6 +446,7 @@ pub(super) fn record_writes(
     plan: &Plan,
     known: &[NamedStack],
     shared: &BTreeMap<String, Json>,
+    absent: &[StoredRecord<absent_roots::AbsentRoot>],
 ) -> Result<RecordChanges, ControlError> {
     let mut writes = Vec::new();
     let mut settings = Vec::new();
@@ -474,6 +478,12 @@ pub(super) fn record_writes(
             super::lookups::keep_capabilities(forma, label, &mut after.lookups);
         }
         if records_origin || record.is_none() || !forma.selection.adopt.is_empty() {
+            // A root that is created again still stands for its retired backend.
+            for root in absent.iter().map(|record| &record.doc) {
+                if root.stack == *label && root.source_project.as_deref() == origin.project() {
+                    after.root_states.insert(root.label.clone(), root.state.clone());
+                }
+            }
             root_states::record(forma, label, &mut after.root_states);
         }
         if records_origin {

@@ -5,7 +5,7 @@
 use super::guests::GuestVersion;
 use super::origin::Origin;
 use super::settings::SettingChange;
-use super::{NamedStack, RecordChanges, StackRecord, record_writes, stacks_with};
+use super::{NamedStack, RecordChanges, StackRecord, absent_roots, record_writes, stacks_with};
 use crate::records::effects::Author;
 use formwork_core_model::{Json, Mode, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::{Forma, PolicyView};
@@ -58,7 +58,9 @@ pub(crate) async fn records_for(
     let project = &plan.project;
     let mut shared = named_policies(services, project).await?;
     shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-    let mut records = record_writes(services, forma, mode, origin, plan, stacks, &shared)?;
+    let absent = absent_roots::among(&*services.reader, project, &forma.root_states).await?;
+    let mut records = record_writes(services, forma, mode, origin, plan, stacks, &shared, &absent)?;
+    absent_roots::announce(forma, origin, project, &absent, &mut records);
     records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
     let RecordChanges { writes, settings } = policy_writes(services, project, forma).await?;
     records.writes.extend(writes);

@@ -1,7 +1,9 @@
 //! Keeps the Terraform states that a stack's roots have taken the place of, and finds the roots of a state by an index.
 //!
-//! A record outlives the root's `backend` block, which users delete after an import.
+//! A record outlives the root's `backend` block, which users delete after an import. After a destroy it is an
+//! [`AbsentRoot`].
 
+use super::absent_roots::{self, AbsentRoot};
 use super::{StackDoc, StackRecord};
 use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::reserved::OUTPUT_TYPES;
@@ -25,6 +27,19 @@ pub(crate) struct RecordedState {
     backend: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     address: Option<String>,
+    /// Whether the code alone has led to the address, so that the root also has the state which its code names now.
+    #[serde(default)]
+    follows_code: bool,
+}
+
+impl From<&RootState> for RecordedState {
+    fn from(root: &RootState) -> Self {
+        Self {
+            backend: root.backend.clone(),
+            address: root.address.clone(),
+            follows_code: !root.is_overridden,
+        }
+    }
 }
 
 /// The states of a stack, by the labels of its roots.
@@ -42,9 +57,9 @@ fn without_key(backend: &str) -> String {
 }
 
 /// The links by which a stack is found from its states.
-pub(super) fn links(states: &RecordedStates) -> Vec<Link> {
+pub(super) fn links<'s>(states: impl IntoIterator<Item = &'s RecordedState>) -> Vec<Link> {
     let mut links = Vec::new();
-    for RecordedState { backend, address } in states.values() {
+    for RecordedState { backend, address, .. } in states {
         let exact = address.clone().unwrap_or_else(|| without_key(backend));
         links.extend([exact.as_str(), backend, ANY_BACKEND].map(link_to));
     }
@@ -55,14 +70,15 @@ pub(super) fn links(states: &RecordedStates) -> Vec<Link> {
 
 /// Records the states of a stack's roots. A known address stays, unless the request imports that root again.
 pub(super) fn record(forma: &Forma, stack: &str, states: &mut RecordedStates) {
-    let declared: Vec<&RootState> = forma.root_states.iter().filter(|state| state.stack == stack).collect();
+    let declared: Vec<&RootState> =
+        forma.root_states.iter().filter(|state| state.stack == stack && !state.is_new).collect();
     for root in &declared {
         let is_renamed = declared.len() == 1 && states.len() == 1 && is_gone(forma, stack, states);
         let known =
             if is_renamed { states.pop_first().map(|(_, own)| own) } else { states.remove(&root.label) };
         let mut adopted = forma.selection.adopt.iter();
         let is_imported = adopted.any(|own| own.stack == stack && own.label.as_str() == root.label);
-        let new = RecordedState { backend: root.backend.clone(), address: root.address.clone() };
+        let new = RecordedState::from(*root);
         let kept = known.filter(|known| {
             // Without its `backend` block, a root seems to have a local state.
             let is_completed = known.address.is_none() && known.backend == new.backend;
@@ -103,6 +119,13 @@ pub async fn find_imported_root(
             roots.extend(row.map(|row| (candidate.stack.clone(), row)));
         }
     }
+    if roots.is_empty()
+        && let Some(AbsentRoot { stack, label, .. }) = absent_root(services, project, question).await?
+    {
+        let hidden = ImportedRoot { is_match: true, ..ImportedRoot::default() };
+        let shown = ImportedRoot { stack: Some(stack.clone()), label, is_absent: true, ..hidden.clone() };
+        return Ok(vec![if caller.would_allow(Effect::Refer(stack)).await? { shown } else { hidden }]);
+    }
     let is_match = !roots.is_empty();
     if !is_match {
         let description = match (&question.backend, &question.address) {
@@ -124,10 +147,36 @@ pub async fn find_imported_root(
             stack: Some(stack),
             label: row.label.to_string(),
             is_match,
+            is_absent: false,
             output_types,
         });
     }
     Ok(answers)
+}
+
+/// The absent root that a question means. Of several that have had a state, it is the last.
+async fn absent_root(
+    services: &Services,
+    project: &ProjectId,
+    question: &StateQuestion,
+) -> Result<Option<AbsentRoot>, ControlError> {
+    if let Some(declared) = &question.declared {
+        let mut found =
+            absent_roots::among(&*services.reader, project, std::slice::from_ref(declared)).await?;
+        // Another state may have objects.
+        return Ok(found.pop().map(|record| record.doc).filter(|AbsentRoot { state, .. }| {
+            state.backend == declared.backend && (!state.follows_code || state.address == declared.address)
+        }));
+    }
+    let Some(address) = &question.address else { return Ok(None) };
+    let query = AbsentRoot::query().in_project(project).linked(link_to(address));
+    let all = AbsentRoot::list(&*services.reader, &query).await?.items.into_iter();
+    Ok(all.map(|record| record.doc).rfind(|root| !is_elsewhere(question, root.source_project.as_ref())))
+}
+
+/// Whether the question is about a file in another repository than that of a project.
+fn is_elsewhere(question: &StateQuestion, source_project: Option<&String>) -> bool {
+    question.projects.as_ref().zip(source_project).is_some_and(|(projects, own)| !projects.contains(own))
 }
 
 /// The roots whose states have a [link](links) to this description, each with the label of its stack.
@@ -144,16 +193,12 @@ async fn recorded_roots(
     for StackRecord { id, doc, .. } in
         StackDoc::list(&*services.reader, &query).await?.map(StackRecord::from).items
     {
-        if let (Some(projects), Some(own)) = (&question.projects, &doc.source_project)
-            && !projects.contains(own)
-        {
+        if is_elsewhere(question, doc.source_project.as_ref()) {
             continue;
         }
         // After `state rm`, the state is Terraform's again.
         for row in services.reader.rows(&id).await?.into_iter().filter(|row| root_of(row).is_some()) {
-            let mut own = doc.root_states.clone();
-            own.retain(|label, _| label == row.label.as_str());
-            if links(&own).contains(&link) {
+            if links(doc.root_states.get(row.label.as_str())).contains(&link) {
                 roots.push((doc.label.clone(), row));
             }
         }
@@ -161,8 +206,8 @@ async fn recorded_roots(
     Ok(roots)
 }
 
-/// The row of a candidate, if its stack has that root and no record says that it came from another state. A record of a
-/// file says nothing, since the root may have moved within its repository.
+/// The row of a candidate, if its stack has that root and no record says that `-backend-config` may have led to another
+/// state. A record of a file says nothing, since the root may have moved within its repository.
 async fn confirmed_root(
     services: &Services,
     project: &ProjectId,
@@ -176,7 +221,7 @@ async fn confirmed_root(
         return Ok(None);
     };
     let is_meant = |row: &Row| {
-        let recorded = record.doc.root_states.get(row.label.as_str());
+        let recorded = record.doc.root_states.get(row.label.as_str()).filter(|own| !own.follows_code);
         let is_other = recorded.is_some_and(|own| {
             question.backend.as_ref() != Some(&own.backend) || own.address.is_some() && own.backend != "local"
         });
@@ -199,6 +244,7 @@ mod tests {
             label: label.to_owned(),
             backend: backend.to_owned(),
             address: address.map(str::to_owned),
+            ..RootState::default()
         };
         let mut states = states.clone();
         record(&Forma { root_states: vec![root], ..Forma::default() }, "net", &mut states);
@@ -216,8 +262,8 @@ mod tests {
     #[test]
     fn a_key_that_was_not_known_is_completed() {
         let partial = after(&RecordedStates::new(), "root", "s3", None);
-        assert!(links(&partial).contains(&link_to("s3:?")));
-        assert_eq!(links(&after(&partial, "root", "s3", Some("a"))), ["*", "a", "s3"].map(link_to));
+        assert!(links(partial.values()).contains(&link_to("s3:?")));
+        assert_eq!(links(after(&partial, "root", "s3", Some("a")).values()), ["*", "a", "s3"].map(link_to));
     }
 
     #[test]

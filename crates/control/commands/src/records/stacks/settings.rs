@@ -17,9 +17,9 @@ use std::collections::BTreeMap;
 const USED_BY: &str = "; used by ";
 
 /// A setting that a plan adds, changes or removes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `label`, `description`, `project`, `policy`, `safeguard`, `output`, `place` or `stack`.
+    /// `label`, `description`, `project`, `policy`, `safeguard`, `output`, `place`, `stack` or `state`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,
