@@ -34,6 +34,7 @@ mod project_sweep;
 mod quick;
 mod review_sweep;
 mod rig;
+mod root_sweep;
 mod rotation_sweep;
 mod site;
 mod smoke_model;
@@ -140,6 +141,7 @@ fn main() -> ExitCode {
         ["sweep", "tenants", rest @ ..] => tenants::run(rest),
         ["sweep", "reviews", rest @ ..] => review_sweep::run(rest),
         ["sweep", "projects", rest @ ..] => project_sweep::run(rest),
+        ["sweep", "roots", rest @ ..] => root_sweep::run(rest),
         ["sweep", "fleet", rest @ ..] => blackbox::fleet(rest),
         ["sweep", "bucket", rest @ ..] => blackbox::bucket(rest),
         ["sweep", "rotation", rest @ ..] => rotation_sweep::run(rest),

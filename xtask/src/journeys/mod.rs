@@ -21,7 +21,7 @@ struct Journey {
 
 const OF_ROOTS: &[Part] = &[Part::Vault, Part::Archive(7), Part::Archive(8)];
 
-const JOURNEYS: [Journey; 7] = [
+const JOURNEYS: [Journey; 8] = [
     Journey { name: "adopt", postgres_servers: 2, emulators: 2, vault_servers: 0, providers: &[] },
     Journey { name: "terraform", postgres_servers: 0, emulators: 0, vault_servers: 4, providers: OF_ROOTS },
     Journey {
@@ -49,6 +49,13 @@ const JOURNEYS: [Journey; 7] = [
     Journey {
         name: "estate-bucket",
         postgres_servers: 2,
+        emulators: 0,
+        vault_servers: 2,
+        providers: &[Part::Vault],
+    },
+    Journey {
+        name: "untouched-bucket",
+        postgres_servers: 0,
         emulators: 0,
         vault_servers: 2,
         providers: &[Part::Vault],

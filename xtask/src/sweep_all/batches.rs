@@ -9,11 +9,12 @@ struct Sweep {
     size: u64,
 }
 
-const SWEEPS: [Sweep; 17] = [
+const SWEEPS: [Sweep; 18] = [
     Sweep { words: "blackbox --jobs 4 --sequences", size: 40 },
     Sweep { words: "tenants --seeds", size: 100 },
     Sweep { words: "reviews --edits", size: 20 },
     Sweep { words: "projects --projects", size: 25 },
+    Sweep { words: "roots --estates", size: 15 },
     Sweep { words: "edits --backend local --sequences", size: 5 },
     Sweep { words: "edits --backend postgres --sequences", size: 4 },
     Sweep { words: "edits --backend kubernetes --sequences", size: 2 },

@@ -9,6 +9,7 @@ mod bucket;
 mod chains;
 mod memory;
 mod root;
+mod roots;
 mod service;
 mod site;
 mod stacks;
@@ -21,7 +22,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-const PARTS: [&str; 11] = [
+const PARTS: [&str; 12] = [
     "defaults",
     "parallelism",
     "steady",
@@ -32,6 +33,7 @@ const PARTS: [&str; 11] = [
     "memory",
     "root",
     "stacks",
+    "roots",
     "bucket",
 ];
 const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
@@ -95,6 +97,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     if bench.has("stacks") {
         options.publish("stacks", &stacks::measure(&binary, stack_count, speed)?)?;
+    }
+    if bench.has("roots") {
+        options.publish("roots", &roots::measure(&binary, stack_count, speed)?)?;
     }
     if bench.has("bucket") {
         options.publish("bucket", &bucket::measure(&bench)?)?;

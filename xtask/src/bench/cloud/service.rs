@@ -77,10 +77,14 @@ impl Service {
         Ok(service)
     }
 
+    pub(super) fn url(&self) -> String {
+        format!("http://{}", self.address)
+    }
+
     /// The variables that point the AWS provider at it. Add them to a closed environment.
     pub(super) fn variables(&self) -> [(&'static str, String); 3] {
         [
-            ("AWS_ENDPOINT_URL", format!("http://{}", self.address)),
+            ("AWS_ENDPOINT_URL", self.url()),
             ("AWS_ACCESS_KEY_ID", "test".to_owned()),
             ("AWS_SECRET_ACCESS_KEY", "test".to_owned()),
         ]

@@ -1,5 +1,6 @@
 //! Measures an unchanged plan of many stacks, beside Terragrunt. The goal is 10 times as fast, with less memory.
 
+use super::roots::Repository;
 use super::service::{Service, Speed};
 use super::site::{Measurement, start_service};
 use super::{ratio, time};
@@ -18,7 +19,7 @@ use std::process::Command;
 const PARAMETERS: usize = 25;
 /// Terragrunt takes minutes for each.
 const RUNS: usize = 3;
-const TOP_VALUE: &str = "top";
+pub(super) const TOP_VALUE: &str = "top";
 
 const FORMA: &str = r#"extends "@formae/forma.pkl"
 
@@ -43,6 +44,7 @@ forma {
 
 outputs { first = parameters.first.res.name }
 "#;
+/// As a proxy, the service gets every request. An `endpoints` block would cost the provider seconds for each plan.
 const CONFIGURATION: &str = r#"terraform {
   required_providers {
     aws = { source = "registry.terraform.io/hashicorp/aws" }
@@ -50,15 +52,20 @@ const CONFIGURATION: &str = r#"terraform {
   backend "local" {}
 }
 
-provider "aws" { region = "us-east-1" }
-
-variable "upstream" { type = string }
+provider "aws" {
+  region                  = "us-east-1"
+  access_key              = "test"
+  secret_key              = "test"
+  skip_metadata_api_check = true
+  http_proxy              = "ENDPOINT"
+  https_proxy             = "ENDPOINT"
+}
 
 resource "aws_ssm_parameter" "p" {
   count          = COUNT
   name           = "/STACK/p${count.index}"
   type           = "String"
-  insecure_value = var.upstream
+  insecure_value = VALUE
 }
 
 output "first" { value = aws_ssm_parameter.p[0].name }
@@ -70,28 +77,39 @@ const UNIT: &str = r#"remote_state {
 "#;
 
 /// A stack, whose parameters hold the name of the first parameter of its upstream stack.
-struct Stack {
-    label: String,
-    upstream: Option<String>,
+pub(super) struct Stack {
+    pub(super) label: String,
+    pub(super) upstream: Option<String>,
 }
 
-enum Tool {
+pub(super) enum Tool<'a> {
     Formwork(Project),
+    Roots(&'a Repository),
     Terragrunt { terraform: Terraform, directory: tempfile::TempDir },
 }
 
 /// The stacks under one tool, with its own service.
-struct Estate {
-    tool: Tool,
-    service: Service,
+pub(super) struct Estate<'a> {
+    pub(super) tool: Tool<'a>,
+    pub(super) service: Service,
 }
 
-/// Creates the stacks with each tool, and reports the median time and the peak memory of its plans.
+/// Compares formae with Terragrunt's units.
 pub(super) fn measure(binary: &Path, count: usize, speed: Speed) -> Result<String, TaskError> {
     let stacks = three_levels(count);
     let estates = [Estate::of_formwork(binary, &stacks)?, Estate::of_terragrunt(&stacks)?];
-    for estate in &estates {
-        estate.create(&stacks)?;
+    compare(&estates, &stacks, "stacks", speed)
+}
+
+/// Creates the stacks with each tool, and reports the median time and the peak memory of its plans. The table calls them `noun`.
+pub(super) fn compare(
+    estates: &[Estate<'_>; 2],
+    stacks: &[Stack],
+    noun: &str,
+    speed: Speed,
+) -> Result<String, TaskError> {
+    for estate in estates {
+        estate.create(stacks)?;
     }
     // The tools take turns, so that a busy machine slows both.
     let mut runs = [Vec::new(), Vec::new()];
@@ -105,7 +123,8 @@ pub(super) fn measure(binary: &Path, count: usize, speed: Speed) -> Result<Strin
         own[RUNS / 2]
     });
     let mut table = format!(
-        "| {count} stacks of {PARAMETERS} parameters, {} ms | time | times as long | peak memory | requests |\n|---|---|---|---|---|\n",
+        "| {} {noun} of {PARAMETERS} parameters, {} ms | time | times as long | peak memory | requests |\n|---|---|---|---|---|\n",
+        stacks.len(),
         speed.latency.as_millis()
     );
     for (estate, median) in estates.iter().zip(medians) {
@@ -123,7 +142,7 @@ pub(super) fn measure(binary: &Path, count: usize, speed: Speed) -> Result<Strin
 }
 
 /// One stack at the top, a fifth of them below it, and the others below those.
-fn three_levels(count: usize) -> Vec<Stack> {
+pub(super) fn three_levels(count: usize) -> Vec<Stack> {
     let middle = (count / 5).max(1);
     let upstream_of = |number: usize| match number {
         0 => None,
@@ -149,6 +168,11 @@ impl Stack {
         self.fill(FORMA).replace("UPSTREAM", &upstream)
     }
 
+    /// Its Terraform code, in which the parameters have the value of an expression.
+    pub(super) fn configuration(&self, service: &Service, value: &str) -> String {
+        self.fill(CONFIGURATION).replace("ENDPOINT", &service.url()).replace("VALUE", value)
+    }
+
     fn unit(&self) -> String {
         match &self.upstream {
             Some(upstream) => format!(
@@ -169,7 +193,7 @@ impl Stack {
     }
 }
 
-impl Estate {
+impl Estate<'_> {
     fn of_formwork(binary: &Path, stacks: &[Stack]) -> Result<Self, TaskError> {
         let service = start_service()?;
         let project = Project::new(binary, &["aws"], &service.variables())?;
@@ -185,16 +209,18 @@ impl Estate {
         Ok(Self { tool: Tool::Formwork(project), service })
     }
 
-    fn of_terragrunt(stacks: &[Stack]) -> Result<Self, TaskError> {
+    pub(super) fn of_terragrunt(stacks: &[Stack]) -> Result<Self, TaskError> {
         Part::Terragrunt.install()?;
         let directory = home()?;
+        let service = start_service()?;
         for stack in stacks {
             let unit = directory.path().join(&stack.label);
-            write(&unit.join("main.tf"), &stack.fill(CONFIGURATION))?;
+            write(&unit.join("main.tf"), &stack.configuration(&service, "var.upstream"))?;
+            write(&unit.join("variables.tf"), "variable \"upstream\" { type = string }\n")?;
             write(&unit.join("terragrunt.hcl"), &stack.unit())?;
         }
         let tool = Tool::Terragrunt { terraform: Terraform::locate()?, directory };
-        Ok(Self { tool, service: start_service()? })
+        Ok(Self { tool, service })
     }
 
     /// Applies the stacks without latency, and checks their parameters. That also fills Terragrunt's caches.
@@ -226,7 +252,7 @@ impl Estate {
 
     fn title(&self) -> &'static str {
         match self.tool {
-            Tool::Formwork(_) => "formwork plan --all",
+            Tool::Formwork(_) | Tool::Roots(_) => "formwork plan --all",
             Tool::Terragrunt { .. } => "terragrunt run --all plan",
         }
     }
@@ -238,6 +264,11 @@ impl Estate {
     fn command(&self, ours: &str, theirs: &str) -> Result<Command, TaskError> {
         match &self.tool {
             Tool::Formwork(project) => Ok(project.command(ours)),
+            Tool::Roots(repository) => {
+                let mut command = repository.formwork(ours)?;
+                command.envs(self.service.variables());
+                Ok(command)
+            }
             Tool::Terragrunt { terraform, directory } => {
                 let mut command = terraform.terragrunt(directory.path())?;
                 command.envs(self.service.variables()).args(theirs.split(' '));
@@ -248,7 +279,7 @@ impl Estate {
 }
 
 /// Writes a file, and creates its directory.
-fn write(path: &Path, text: &str) -> Result<(), TaskError> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), TaskError> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory).map_err(file_error(directory))?;
     }
