@@ -8,7 +8,7 @@ inputs:
     description: The Pkl file, project directory or template
     default: main.pkl
   all:
-    description: Use all formae that formwork.json lists, as one plan. `file` is then the project's directory, in which Formwork runs.
+    description: Use all formae that formwork.json lists, or else all Terraform roots, as one plan. `file` is then the project's directory, in which Formwork runs.
     default: "false"
   stack:
     description: The name of a template's formation

@@ -43,6 +43,10 @@ path=$PLAN_FILE
 if [[ -d $path || ! -e $path && ! $path =~ \.(pkl|json|ya?ml)$ ]]; then path=$path/main.pkl; fi
 has_source=true
 [[ -e $path ]] || has_source=false
+# Terraform roots on their own backends need no such file.
+if [[ $is_all == true && $mode == plan && $(find "$(dirname "$path")" \( -name '*.tf' -o -name '*.tofu' \) -print -quit 2>/dev/null) ]]; then
+  has_source=true
+fi
 path=$(sed -E ':again
 s#/\.?/#/#
 t again' <<<"$path")
@@ -79,7 +83,7 @@ with_source() {
   if [[ $is_all == true ]]; then
     # Without its directory, Formwork would take the formae of a project above it.
     code=1
-    if [[ -f $file ]] && cd "$directory"; then
+    if [[ $has_source == true ]] && cd "$directory"; then
       formwork_into "$@" --formwork-all ${arguments[@]+"${arguments[@]}"}
       cd "$here" || exit
     fi

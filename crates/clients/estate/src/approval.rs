@@ -3,7 +3,7 @@
 use crate::changes::{Change, RootPlan};
 use crate::estate::Estate;
 use crate::masking::is_as_shown;
-use crate::{Failure, failure};
+use crate::{Failure, failure, invalid};
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
@@ -15,35 +15,47 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 impl Estate {
-    /// Adds the digests with which a saved plan is checked. Those of changes with secrets are salted and slow.
+    /// Adds the digests with which a saved plan is checked.
     pub fn seal(&self, plan: &mut RootPlan) -> Result<(), Failure> {
-        plan.digest = self.roots[self.named(&plan.name)?].digest()?;
+        // A plan does not show all uses of a variable, and one that is not marked may still be a secret.
+        let source = self.roots[self.named(&plan.name)?].source(!plan.changes.is_empty())?;
+        plan.digest = digest(&source, !plan.changes.is_empty())?;
         for change in &mut plan.changes {
-            let text = change.digested(change);
-            change.digest = if change.has_secret {
-                let salt: [u8; 16] = formwork_secret::random_bytes();
-                let hash: Result<PasswordHash, _> =
-                    Argon2::default().hash_password_with_salt(text.expose().as_bytes(), &salt);
-                hash.map_err(|error| failure(ErrorCode::ValidationFailed, error.to_string()))?.to_string()
-            } else {
-                sha256_hex(text.expose().as_bytes())
-            };
+            change.digest = digest(&change.digested(change), change.has_secret)?;
         }
         Ok(())
     }
 
-    /// The root of a saved plan. Fails if its code or its state is another now.
+    /// The root of a saved plan. Fails if its code, its variables or its state are others now.
     pub fn root_of(&self, plan: &RootPlan) -> Result<usize, Failure> {
         let at = self.named(&plan.name)?;
-        if self.roots[at].digest()? == plan.digest {
+        if has_digest(&self.roots[at].source(!plan.changes.is_empty())?, &plan.digest) {
             return Ok(at);
         }
         let message = format!(
-            "the code or the backend of `{}` is not the one that was planned. Check out that commit, and pass the same \
-             `--backend-config NAME=VALUE`",
+            "the code, the variables or the backend of `{}` are not those that were planned. Check out that commit, and \
+             give the same values",
             plan.name
         );
         Err(failure(ErrorCode::PlanOutdated, message))
+    }
+}
+
+/// The digest of a text. For a secret it is salted and slow.
+fn digest(text: &Secret<String>, is_secret: bool) -> Result<String, Failure> {
+    if !is_secret {
+        return Ok(sha256_hex(text.expose().as_bytes()));
+    }
+    let salt: [u8; 16] = formwork_secret::random_bytes();
+    let hash: Result<PasswordHash, _> =
+        Argon2::default().hash_password_with_salt(text.expose().as_bytes(), &salt);
+    hash.map(|hash| hash.to_string()).map_err(|error| invalid(error.to_string()))
+}
+
+fn has_digest(text: &Secret<String>, digest: &str) -> bool {
+    match PasswordHash::new(digest) {
+        Ok(hash) => Argon2::default().verify_password(text.expose().as_bytes(), &hash).is_ok(),
+        Err(_) => sha256_hex(text.expose().as_bytes()) == digest,
     }
 }
 
@@ -77,17 +89,13 @@ impl Change {
     }
 
     fn is_same(&self, later: &Self) -> bool {
-        if let Some(exact) = &self.exact {
-            return later.exact.as_ref().is_some_and(|later| later.same_as(exact));
-        }
-        let text = self.digested(later);
-        match PasswordHash::new(&self.digest) {
-            Ok(hash) => Argon2::default().verify_password(text.expose().as_bytes(), &hash).is_ok(),
-            Err(_) => sha256_hex(text.expose().as_bytes()) == self.digest,
+        match self.exact.as_ref().zip(later.exact.as_ref()) {
+            Some((shown, later)) => shown.same_as(later),
+            None => has_digest(&self.digested(later), &self.digest),
         }
     }
 
-    /// Whether an unchanged entry of a later plan already has the result of this change.
+    /// Whether an unchanged entry of a later plan already has the result of this change. For a new secret, nothing tells.
     fn is_done(&self, entry: Option<&Value>) -> bool {
         let values = entry.map_or(&Value::Null, |entry| &entry["change"]["after"]);
         let has_value =

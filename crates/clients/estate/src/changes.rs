@@ -7,7 +7,7 @@ use crate::secret_flow::{Flow, Paths, below, parts_at};
 use crate::{Failure, invalid};
 use formwork_api::{PropertyChange, ShownAction, SourcePlace};
 use formwork_rules::ObjectAddress;
-use formwork_secret::{Redactor, Secret};
+use formwork_secret::{Redactor, Secret, for_each_text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -39,6 +39,9 @@ pub struct RootPlan {
     /// The outputs after the apply, as a state has them; `None` for one that is not known yet.
     #[serde(skip)]
     pub(crate) outputs: BTreeMap<String, Option<Secret<String>>>,
+    /// The strings of its sensitive outputs before the apply. Its code may no longer have those.
+    #[serde(skip)]
+    pub(crate) old_secrets: Vec<Secret<String>>,
 }
 
 /// The change of an object or an output.
@@ -130,6 +133,16 @@ pub(crate) fn planned_outputs(plan: &Value) -> BTreeMap<String, Option<Secret<St
     outputs
 }
 
+/// The strings of the sensitive outputs that a root has before the apply of a plan.
+pub(crate) fn old_secrets(plan: &Value) -> Vec<Secret<String>> {
+    let mut texts = Vec::new();
+    let changes = plan["output_changes"].as_object().into_iter().flat_map(Map::values);
+    for change in changes.filter(|change| change["before_sensitive"] == true) {
+        for_each_text(&change["before"], &mut |text| texts.push(Secret::new(text.to_owned())));
+    }
+    texts
+}
+
 /// Knows the secrets of one plan of a root.
 pub(crate) struct Reader<'a> {
     pub(crate) root: &'a Root,
@@ -192,9 +205,7 @@ impl Reader<'_> {
             let forces = items(&change["replace_paths"]).any(|steps| steps[0] == name);
             // The old value of a computed attribute may change at each read, or be the checksum of a secret.
             let is_computed = *unknown == true && !forces;
-            let is_hidden = is_computed && (action == ShownAction::Replace || !secret.is_empty());
-            let (before, after) =
-                (if is_hidden { &Value::Null } else { &change["before"][name] }, &change["after"][name]);
+            let (before, after) = (&change["before"][name], &change["after"][name]);
             let is_known = marked(unknown).is_empty();
             if !is_known || before != after {
                 exact.insert(name.to_owned(), json!([(!is_computed).then_some(before), after, unknown]));
@@ -204,7 +215,8 @@ impl Reader<'_> {
             {
                 continue;
             }
-            let parts = parts_at(&secret, &[Some(name.to_owned())]);
+            let mut parts = parts_at(&secret, &[Some(name.to_owned())]);
+            parts.extend((is_computed && !secret.is_empty()).then(Vec::new));
             let mut seen = Vec::new();
             let mut property = PropertyChange::plain(name, None, None);
             property.before =

@@ -15,7 +15,9 @@ impl Runner<'_> {
     pub async fn check_readers(&self, selected: &BTreeSet<usize>) -> Result<(), Failure> {
         let estate = self.estate;
         if let Some((_, error)) = estate.unreadable.first() {
-            return Err(error.clone());
+            let message =
+                format!("a directory that may read the selected roots cannot be read: {}", error.message);
+            return Err(failure(ErrorCode::ValidationFailed, message));
         }
         for at in (0..estate.roots.len()).filter(|at| !selected.contains(at)) {
             let read = &estate.graph.upstream(at) & selected;

@@ -7,6 +7,7 @@ use formwork_client::context::Context;
 use formwork_client::forma::all::Graph;
 use formwork_client::project::Project;
 use formwork_client::project::definition::is_project;
+use formwork_client::project::lock::Lock;
 use formwork_diagnostics::text;
 use formwork_hcl::{Configuration, Dialect, StateRead, ignored_by_git, is_leftover};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,10 @@ use walkdir::WalkDir;
 
 /// The advice for a dependency that the code does not show.
 pub(crate) const DECLARE_ORDER: &str = r#"List the roots that it reads in formwork.json, as in `"after": {"app": ["network"]}`, or none with `[]`"#;
+
+/// The explanation for a directory that is no root.
+pub(crate) const DEFINITION: &str =
+    "A root has a `backend` block or a local state, and no other directory calls it";
 
 /// The roots of a repository. A root is identified by its position.
 pub struct Estate {
@@ -26,6 +31,8 @@ pub struct Estate {
     pub(crate) roots: Vec<Root>,
     /// The roots that each is declared to come after.
     pub(crate) after: BTreeMap<usize, BTreeSet<usize>>,
+    /// The directories with code that is neither a root nor called by one.
+    pub(crate) others: BTreeSet<PathBuf>,
     /// The directories that may be roots, but whose code cannot be read.
     pub(crate) unreadable: Vec<(PathBuf, Failure)>,
     pub(crate) graph: Graph,
@@ -67,17 +74,10 @@ impl Listing {
             if Configuration::is_file(&name) && path.is_file() {
                 let has_backend = text::read(path).map_or(true, |code| mentions_backend(&code));
                 *listing.modules.entry(directory.to_owned()).or_default() |= has_backend;
-            } else if name.ends_with(".pkl")
-                && let Some(project) = directory.ancestors().find(|above| is_project(above))
-                && project.join("formwork.json").exists()
-            {
-                let code = text::read(path).unwrap_or_default();
-                let paths = code.split("RootDirectory").skip(1).filter_map(path_of_root);
-                listing
-                    .projects
-                    .entry(project.to_owned())
-                    .or_default()
-                    .extend(paths.map(|own| real(&project.join(own))));
+            } else if name == "formwork.json" && is_project(directory) {
+                let lock = Lock::read(directory).ok().flatten().unwrap_or_default();
+                let roots = lock.roots().iter().map(|root| real(&directory.join(root)));
+                listing.projects.insert(directory.to_owned(), roots.collect());
             }
         }
         listing
@@ -91,18 +91,6 @@ fn mentions_backend(code: &str) -> bool {
         let rest = &code[at + word.len()..];
         rest.starts_with([' ', '\t', '"', '{']) && !rest.trim_start().starts_with('=')
     })
-}
-
-/// The `path` in the Pkl code that follows the name of the class `RootDirectory`.
-fn path_of_root(code: &str) -> Option<&str> {
-    code.split_once("path")?
-        .1
-        .trim_start()
-        .strip_prefix('=')?
-        .trim_start()
-        .strip_prefix('"')?
-        .split('"')
-        .next()
 }
 
 impl Estate {
@@ -130,7 +118,19 @@ impl Estate {
         let sources =
             Sources { context, layers: vec![of_process, of_project, (here.to_owned(), settings.clone())] };
         let Listing { modules, projects } = Listing::read(&top);
+        let mut others: BTreeSet<PathBuf> = modules.keys().cloned().collect();
         let (roots, unreadable) = find_roots(&top, modules, dialect, &sources);
+        for root in &roots {
+            root.modules.values().for_each(|module| _ = others.remove(&root.directory_of(module)));
+        }
+        let is_declared =
+            |name: &str| roots.iter().any(|root| root.variables.iter().any(|(own, _)| own == name));
+        if let Some((name, _)) = sources.variables().find(|(name, _)| !is_declared(name) && !roots.is_empty())
+        {
+            return Err(invalid(format!(
+                "no root declares the variable `{name}`. Correct its name, or leave it out"
+            )));
+        }
         sources.check_files(&roots.iter().map(|root| root.directory.as_path()).collect::<Vec<_>>())?;
         let mut estate = Self {
             here: here.to_owned(),
@@ -140,6 +140,7 @@ impl Estate {
             graph: Graph::default(),
             top,
             roots,
+            others,
             unreadable,
             projects,
         };
@@ -161,6 +162,11 @@ impl Estate {
         &self.roots[at].name
     }
 
+    /// The workspace of all roots, if one was named.
+    pub fn workspace(&self) -> Option<&str> {
+        self.roots.first()?.workspace.as_deref()
+    }
+
     /// The root with this path in the repository.
     pub fn named(&self, name: &str) -> Result<usize, Failure> {
         self.find(&self.top.join(name))
@@ -174,9 +180,13 @@ impl Estate {
         }
         self.roots.iter().position(|root| root.directory == directory).ok_or_else(|| {
             invalid(format!(
-                "`{}` is not a root: a directory with a `backend` block that no other directory calls. Pass `--all` for the \
-                 roots below the working directory",
-                directory.strip_prefix(&self.top).ok().filter(|path| !path.is_empty()).unwrap_or(&directory).display()
+                "`{}` is not a root. {DEFINITION}",
+                directory
+                    .strip_prefix(&self.top)
+                    .ok()
+                    .filter(|path| !path.is_empty())
+                    .unwrap_or(&directory)
+                    .display()
             ))
         })
     }

@@ -22,6 +22,8 @@ mod runner;
 mod secret_flow;
 mod selection;
 mod settings;
+#[cfg(test)]
+mod tests;
 mod workspace;
 
 pub use changes::{Change, RootPlan};

@@ -2,7 +2,8 @@
 
 use crate::secret_flow::{Paths, parts_at};
 use formwork_api::PropertyChange;
-use formwork_secret::Redactor;
+use formwork_core_model::setting_names::holds_credential;
+use formwork_secret::{Redactor, has_secret_form};
 use serde_json::{Value, json};
 
 /// The marks that the program gives to the unknown or sensitive parts of a value, at a key or an index.
@@ -44,6 +45,16 @@ pub(crate) fn collect(value: &Value, secret: &Paths, secrets: &mut Redactor) {
         secrets.add_json(value);
     } else if !secret.is_empty() {
         children(value).for_each(|(key, child)| collect(child, &of_child(secret, value, key), secrets));
+    }
+}
+
+/// Adds the strings that look like credentials, by their keys or their forms. Another repository's outputs have no marks.
+pub(crate) fn collect_likely(value: &Value, secrets: &mut Redactor) {
+    for (key, child) in children(value) {
+        if child.as_str().is_some_and(|text| holds_credential(&key) || has_secret_form(text)) {
+            secrets.add_json(child);
+        }
+        collect_likely(child, secrets);
     }
 }
 
@@ -99,12 +110,10 @@ pub(crate) fn shown<'v>(
     }
 }
 
-/// Whether a value is the one that was shown, in which a placeholder stands for anything.
+/// Whether a value is the one that was shown. An unknown part stands for anything, and a secret one for nothing.
 pub(crate) fn is_as_shown(shown: &Value, value: &Value) -> bool {
     match (shown, value) {
-        _ if [PropertyChange::SECRET, PropertyChange::UNKNOWN].iter().any(|key| shown.get(key).is_some()) => {
-            true
-        }
+        _ if shown.get(PropertyChange::UNKNOWN).is_some() => true,
         (Value::Array(old), Value::Array(new)) => {
             old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_as_shown(old, new))
         }

@@ -1,14 +1,14 @@
 //! Makes one plan of one root, with the real outputs of its upstreams or with substitutes.
 
 use crate::changes::{self, Reader, RootPlan, items, module_key};
-use crate::masking::collect;
+use crate::masking::{collect, collect_likely};
 use crate::runner::{Purpose, Runner};
 use crate::secret_flow::{Flow, Paths, read_address};
 use crate::workspace::{MIRROR, Report, Workspace};
 use crate::{Failure, at_path, drift, mirror};
 use formwork_hcl::REMOTE_STATE;
 use formwork_plugin_terraform::module::{LinkedState, OVERRIDE_FILE, overrides};
-use formwork_secret::Redactor;
+use formwork_secret::{Redactor, Secret};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -16,11 +16,17 @@ use std::path::PathBuf;
 /// The program's exit code for a plan with changes.
 const HAS_CHANGES: i32 = 2;
 
+/// Parts of the errors that an `init` may remove.
+const NEEDS_INIT: [&str; 4] =
+    ["tofu init", "terraform init", "Required plugins", "Failed to load plugin schemas"];
+
 /// The options of one plan.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Request<'a> {
     /// The states that stand for those of its upstreams.
     pub(crate) substitutes: &'a [LinkedState],
+    /// The secrets that its upstreams have had until now.
+    pub(crate) old_secrets: &'a [Secret<String>],
     pub(crate) limits: &'a [String],
     /// Whether the values of a plan without changes are needed too.
     pub(crate) reads_all: bool,
@@ -47,7 +53,7 @@ impl Runner<'_> {
     ) -> Result<(T, Report), Failure> {
         if workspace.is_initialised() {
             let (value, report) = step().await?;
-            if !(report.says(" init") || report.says("Failed to load plugin schemas")) {
+            if !NEEDS_INIT.iter().any(|text| report.says(text)) {
                 return Ok((value, report));
             }
         }
@@ -94,9 +100,14 @@ impl Runner<'_> {
         };
         let (seen, mut report) = self.initialised(workspace, step).await?;
 
-        // The program also saves a plan that has failed, which has the secrets that its errors may repeat.
+        // Even a plan that has failed is saved, and has the secrets that a message or a key may repeat.
+        let has_keys =
+            !self.secret_outputs.is_empty() && seen.objects.keys().any(|address| address.contains('"'));
+        let may_repeat =
+            !seen.reads.is_empty() && (has_keys || !report.warnings(root, &Redactor::new()).is_empty());
         let mut document = Value::Null;
-        if (report.code != Some(0) || request.reads_all) && std::path::Path::new(&file).exists() {
+        if (report.code != Some(0) || request.reads_all || may_repeat) && std::path::Path::new(&file).exists()
+        {
             let shown;
             (document, shown) = workspace.document(&["show", "-json"], Some(&file)).await?;
             if shown.code != Some(0) && report.errors().next().is_none() {
@@ -104,7 +115,8 @@ impl Runner<'_> {
             }
         }
         let entries = changes::entries(&mut document);
-        let reader = self.reader(at, workspace, &document, &entries).await?;
+        let mut reader = self.reader(at, workspace, &document, &entries).await?;
+        request.old_secrets.iter().for_each(|secret| reader.secrets.add(secret));
         let mut secrets = root.with_credentials(reader.secrets.clone());
         for entry in entries.values().filter(|entry| entry["change"]["actions"][0] != "no-op") {
             collect_of(entry, &reader.marked_parts(entry), &mut secrets);
@@ -130,6 +142,7 @@ impl Runner<'_> {
             limits: request.limits.to_vec(),
             digest: String::new(),
             outputs: changes::planned_outputs(&document),
+            old_secrets: changes::old_secrets(&document),
             changes,
         };
         let failure =
@@ -151,17 +164,19 @@ impl Runner<'_> {
     ) -> Result<Reader<'w>, Failure> {
         let root = workspace.root;
         let mut reader = Reader { root, flow: Flow::default(), secrets: root.sensitive_values() };
-        if !plan.is_null() && !self.secret_outputs.is_empty() {
+        let has_unlinked_reads = self.estate.links(at).count() < reads_in(plan).len().max(root.reads.len());
+        if !plan.is_null() && (has_unlinked_reads || !self.secret_outputs.is_empty()) {
             reader.flow = self.secret_outputs.flow(at, &workspace.modules(self.program.dialect));
             let mut add = |module: &Value, read: &Value, outputs: &Value| {
                 let key = module_key(module.as_str().unwrap_or_default());
                 let address = read_address(&key, read["name"].as_str().unwrap_or_default());
                 collect(outputs, &self.secret_outputs.read_by(at, &address), &mut reader.secrets);
+                if has_unlinked_reads {
+                    collect_likely(outputs, &mut reader.secrets);
+                }
             };
-            let mut modules = vec![&plan["prior_state"]["values"]["root_module"]];
-            while let Some(module) = modules.pop() {
-                reads(module).for_each(|read| add(&module["address"], read, &read["values"]["outputs"]));
-                modules.extend(items(&module["child_modules"]));
+            for (module, read) in reads_in(plan) {
+                add(module, read, &read["values"]["outputs"]);
             }
             // An object may still have a secret that its upstream no longer has.
             let has_old_values = |entry: &Value| {
@@ -189,6 +204,17 @@ fn collect_of(entry: &Value, parts: &Paths, secrets: &mut Redactor) {
     }
 }
 
+/// The `terraform_remote_state` that a plan has read, each after the address of its module.
+fn reads_in(plan: &Value) -> Vec<(&Value, &Value)> {
+    let mut found = Vec::new();
+    let mut modules = vec![&plan["prior_state"]["values"]["root_module"]];
+    while let Some(module) = modules.pop() {
+        found.extend(reads(module).map(|read| (&module["address"], read)));
+        modules.extend(items(&module["child_modules"]));
+    }
+    found
+}
+
 /// The `terraform_remote_state` among the resources of a state, or of a module in a plan.
 fn reads(holder: &Value) -> impl Iterator<Item = &Value> {
     items(&holder["resources"]).filter(|own| own["type"] == REMOTE_STATE)
@@ -209,7 +235,7 @@ fn mirrored(workspace: &Workspace<'_>, substitutes: &[LinkedState]) -> Result<Op
                 overrides(&module.configuration, substitutes),
             );
         }
-        mirror::build(&top, &root.directory, &own, |_| false).map_err(at_path(&top))?;
+        mirror::build(&top, root, &own, |_| false).map_err(at_path(&top))?;
     }
     Ok(Some(format!("-chdir={}", mirror::inside(&top, &root.directory).display())))
 }

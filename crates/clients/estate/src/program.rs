@@ -107,7 +107,7 @@ fn check_arguments() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs a command, and passes on each line that it prints. Each change of `signals` interrupts it, as Ctrl-C does.
+/// Runs a command, and passes on each line that it prints. Each change of `signals` interrupts its process group, if it leads one.
 ///
 /// Its output goes to files in `scratch`, since a pipe would end it, with its state unsaved, if this process were killed.
 pub(crate) async fn run(
@@ -120,9 +120,8 @@ pub(crate) async fn run(
         return Ok(Ended { code: None, stderr: String::new() });
     }
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| scratch.join(name));
-    // In a group of its own it gets each signal once. Two would end it at once.
-    let mut child =
-        command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?).process_group(0).spawn()?;
+
+    let mut child = command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?).spawn()?;
     let group = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
     let mut printed = BufReader::new(File::open(stdout)?);
     let mut line = Vec::new();

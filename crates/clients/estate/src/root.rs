@@ -6,8 +6,8 @@ use formwork_api::SourcePlace;
 use formwork_client::variable_text::automatic_files;
 use formwork_core_model::setting_names::holds_credential;
 use formwork_hcl::{
-    Configuration, Dialect, HclError, Inputs, LOCAL_BACKEND, ModuleCode, StateConfig, StateLocation,
-    StateRead, lexical, state_reads,
+    Call, Configuration, Dialect, HclError, Inputs, LOCAL_BACKEND, ModuleCode, StateConfig, StateLocation,
+    StateRead, Variable, lexical, state_reads,
 };
 use formwork_hcl_import::assigned_values;
 use formwork_secret::{Redactor, Secret};
@@ -32,10 +32,14 @@ pub(crate) struct Root {
     /// The variables of the command line that it declares.
     pub(crate) variables: Vec<(String, Secret<String>)>,
     pub(crate) backend_files: Vec<InputFile>,
+    /// Whether it has none of the backend files that the settings name.
+    pub(crate) lacks_backend_file: bool,
     pub(crate) backend_values: Vec<(String, Secret<String>)>,
     /// The type of its backend with all settings; `None` without a `backend` block.
     pub(crate) backend: Option<(String, Inputs)>,
     pub(crate) reads: Vec<StateRead>,
+    /// Whether it calls a remote module without naming one version.
+    pub(crate) has_floating_modules: bool,
     /// The values of its variables, as far as they are constants.
     inputs: Inputs,
 }
@@ -64,11 +68,14 @@ impl Root {
             backend_values: sources.backend_values(&name),
             backend: None,
             reads: Vec::new(),
+            has_floating_modules: false,
+            lacks_backend_file: false,
             inputs: Inputs::new(),
             name,
         };
         root.inputs = root.constants(&configuration, sources)?;
         root.backend = configuration.backend(&root.inputs);
+        root.lacks_backend_file = root.backend_files.is_empty() && sources.names_backend_file();
         if let Some((_, settings)) = &mut root.backend {
             for file in &root.backend_files {
                 settings.extend(file.settings()?);
@@ -78,7 +85,7 @@ impl Root {
             }
         }
         root.read_modules(configuration, dialect)?;
-        root.reads = state_reads(&root.modules, &root.inputs, root.workspace());
+        root.reads.extend(state_reads(&root.modules, &root.inputs, root.workspace()));
         Ok(root)
     }
 
@@ -97,7 +104,7 @@ impl Root {
         Ok(declared.map(|name| (name.to_owned(), values.get(name).cloned())).collect())
     }
 
-    /// Follows the calls with relative sources.
+    /// Follows the calls with relative sources. A remote module counts as a read if its name says so.
     fn read_modules(&mut self, configuration: Configuration, dialect: Dialect) -> Result<(), Failure> {
         let mut open =
             vec![(String::new(), ModuleCode { configuration, path: ".".into() }, self.inputs.clone())];
@@ -111,6 +118,11 @@ impl Root {
             let calls = module.configuration.calls_given(&inputs);
             for call in calls.map_err(in_module(&self.shown(&module.path)))? {
                 let path = Path::new(&module.path).join(&call.source).display().to_string();
+                self.has_floating_modules |= is_floating(&call);
+                if !call.source.starts_with('.') && call.source.replace('_', "-").contains("remote-state") {
+                    let address = format!("module.{}", call.name);
+                    self.reads.push(StateRead { address, backend: None, config: None, outputs: None });
+                }
                 // A missing directory is left to the program's own error.
                 if call.source.starts_with('.') && self.directory.join(&path).is_dir() {
                     let read = Configuration::read_as(&self.directory.join(&path), dialect);
@@ -162,11 +174,14 @@ impl Root {
         lexical(&Path::new(&self.name).join(path))
     }
 
+    fn declared(&self) -> Vec<Variable> {
+        self.modules[""].configuration.variables().unwrap_or_default()
+    }
+
     /// The values of its sensitive variables.
     pub(crate) fn sensitive_values(&self) -> Redactor {
         let mut secrets = Redactor::new();
-        let declared = self.modules[""].configuration.variables().unwrap_or_default();
-        for variable in declared.iter().filter(|variable| variable.sensitive || variable.ephemeral) {
+        for variable in self.declared().iter().filter(|variable| variable.sensitive || variable.ephemeral) {
             self.inputs.get(&variable.name).into_iter().flatten().for_each(|value| secrets.add_json(value));
         }
         secrets
@@ -180,7 +195,12 @@ impl Root {
         for (_, value) in
             settings.chain(variables).filter(|(name, _)| holds_credential(name) || name == "conn_str")
         {
-            secrets.add_json(&value.unwrap_or_default());
+            // `OLDPWD` and others have only a path.
+            secrets.add_json(
+                &value
+                    .filter(|own| !Path::new(own.as_str().unwrap_or_default()).is_dir())
+                    .unwrap_or_default(),
+            );
         }
         secrets
     }
@@ -193,7 +213,7 @@ impl Root {
     /// Whether the program's plan lacks a variable that its apply needs: an ephemeral one, or the key of that plan.
     pub(crate) fn needs_variables_to_apply(&self) -> bool {
         let configuration = &self.modules[""].configuration;
-        configuration.variables().unwrap_or_default().iter().any(|variable| variable.ephemeral)
+        self.declared().iter().any(|variable| variable.ephemeral)
             || configuration.of_kind("terraform").any(|settings| settings.block.body.has_blocks("encryption"))
     }
 
@@ -217,8 +237,9 @@ impl Root {
         files.map(|file| (self.shown(&file), self.directory.join(file))).collect()
     }
 
-    /// A digest of its code and of the place of its state, which is the same in every clone.
-    pub(crate) fn digest(&self) -> Result<String, Failure> {
+    /// Its code and the place of its state, as a text that is the same in every clone. Sensitive variables are left out, since
+    /// each job may have its own credentials.
+    pub(crate) fn source(&self, with_variables: bool) -> Result<Secret<String>, Failure> {
         let located =
             StateConfig::new(self.backend_type(), self.workspace(), |name| self.backend_setting(name));
         let mut lines = vec![format!("{:?} {}", located.and_then(|own| own.location()), self.workspace())];
@@ -227,7 +248,12 @@ impl Root {
             lines.push(name.display().to_string());
             lines.extend(text.lines().map(str::to_owned));
         }
-        Ok(formwork_model::sha256_hex(lines.join("\n").as_bytes()))
+        for variable in
+            self.declared().iter().filter(|own| with_variables && !own.sensitive && !own.ephemeral)
+        {
+            lines.push(json!([variable.name, self.inputs.get(&variable.name)]).to_string());
+        }
+        Ok(Secret::new(lines.join("\n")))
     }
 
     /// The files and directories that its plan may depend on, besides the directories of its modules.
@@ -247,6 +273,15 @@ impl Root {
         paths.extend(given.filter(|text| text.starts_with("../")).map(|text| self.directory.join(text)));
         paths.iter().flat_map(|path| [lexical(path), real(path)]).collect()
     }
+}
+
+/// Whether a call's source is a branch or a range of versions.
+fn is_floating(call: &Call) -> bool {
+    let reference = call.source.split_once("ref=").map(|(_, rest)| rest);
+    let version =
+        call.version.as_deref().or(reference).unwrap_or_default().trim_start_matches(['=', ' ', 'v']);
+    let is_commit = version.chars().take_while(char::is_ascii_hexdigit).count() >= 7;
+    !(call.source.starts_with('.') || is_commit || version.starts_with(|first: char| first.is_ascii_digit()))
 }
 
 fn locate(directory: &Path, config: &StateConfig) -> Option<State> {

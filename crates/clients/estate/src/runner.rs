@@ -146,6 +146,7 @@ impl<'a> Runner<'a> {
         let mut awaited = Vec::new();
         let mut substitutes = Vec::new();
         let mut creating = Vec::new();
+        let mut old_secrets = Vec::new();
         for (&other, planned) in earlier {
             match &**planned {
                 Planned::Failed(_) | Planned::Skipped => return Ok(Planned::Skipped),
@@ -161,6 +162,7 @@ impl<'a> Runner<'a> {
                         .filter(|(name, value)| value.is_none() && self.uses(at, other, name));
                     awaited.extend(unknown.map(|(name, _)| (other, Some(name.clone()))));
                     substitutes.extend(self.substitute(at, other, plan));
+                    old_secrets.extend(plan.old_secrets.iter().cloned());
                     let creates = |own: &Change| {
                         own.output().is_none()
                             && matches!(own.action, ShownAction::Create | ShownAction::Replace)
@@ -181,6 +183,7 @@ impl<'a> Runner<'a> {
         }
         let request = Request {
             substitutes: &substitutes,
+            old_secrets: &old_secrets,
             limits: &[],
             reads_all: self.options.purpose == Purpose::Drift,
         };
@@ -281,18 +284,16 @@ impl<'a> Runner<'a> {
             .map(|plan| Ok((self.estate.named(&plan.name)?, plan)))
             .collect::<Result<_, Failure>>()?;
         let work = async |at, earlier: Results<Applied>| {
-            let has = |test: fn(&Applied) -> bool| earlier.values().any(|own| test(own));
+            let is_blocked =
+                earlier.values().any(|own| !matches!(**own, Applied::Finished | Applied::Unchanged));
             // An unchanged consumer records the new outputs, and may turn out to depend on more than those.
-            let follows =
-                self.options.purpose == Purpose::Apply && has(|own| matches!(own, Applied::Finished));
-            if shown[&at].changes.is_empty()
-                && !follows
-                && !has(|own| !matches!(own, Applied::Finished | Applied::Unchanged))
-            {
+            let follows = self.options.purpose == Purpose::Apply
+                && earlier.values().any(|own| matches!(**own, Applied::Finished));
+            if shown[&at].changes.is_empty() && !follows && !is_blocked {
                 Applied::Unchanged
             } else if self.is_stopped() {
                 Applied::Stopped
-            } else if has(|own| matches!(own, Applied::Failed(_) | Applied::Skipped)) {
+            } else if is_blocked {
                 Applied::Skipped
             } else {
                 self.apply_root(at, shown[&at], on_step).await.unwrap_or_else(Applied::Failed)
@@ -309,7 +310,7 @@ impl<'a> Runner<'a> {
     ) -> Result<Applied, Failure> {
         let workspace = self.open(at)?;
         let request =
-            Request { substitutes: &[], limits: &shown.limits, reads_all: !shown.changes.is_empty() };
+            Request { limits: &shown.limits, reads_all: !shown.changes.is_empty(), ..Request::default() };
         let made = self.make_plan(at, &workspace, request).await;
         if self.is_stopped() {
             return Ok(Applied::Stopped);
@@ -322,6 +323,7 @@ impl<'a> Runner<'a> {
                 format!("`{}` was not applied: {difference}", shown.name),
             ));
         }
+        let outcome = if plan.changes.is_empty() { Applied::Unchanged } else { Applied::Finished };
         drop((plan, entries));
         let mut arguments = [vec!["apply".to_owned()], self.common_arguments()].concat();
         if workspace.root.needs_variables_to_apply() {
@@ -335,10 +337,10 @@ impl<'a> Runner<'a> {
                 .for_each(on_step);
         };
         let report = workspace.run(&arguments, on_line).await?;
-        match report.code {
-            Some(0) if shown.changes.is_empty() => Ok(Applied::Unchanged),
-            Some(0) => Ok(Applied::Finished),
-            _ => Err(report.failure("apply", workspace.root, &secrets)),
+        if report.code == Some(0) {
+            Ok(outcome)
+        } else {
+            Err(report.failure("apply", workspace.root, &secrets))
         }
     }
 }

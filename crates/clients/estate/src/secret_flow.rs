@@ -121,7 +121,12 @@ impl Flow {
         match block.kind() {
             "locals" => self.add(key, &["local"], arguments),
             "output" => self.add(key, &["output", label(0)], parts_at(&arguments, &[Some("value".into())])),
-            "resource" => self.add(key, &[label(0), label(1)], per_instance(block, arguments)),
+            "resource" => {
+                // The `output` of `terraform_data` is its `input`.
+                let copied = below("output", parts_at(&arguments, &[Some("input".into())]));
+                let parts = if label(0) == "terraform_data" { &arguments | &copied } else { arguments };
+                self.add(key, &[label(0), label(1)], per_instance(block, parts));
+            }
             "data" if label(0) == REMOTE_STATE => {}
             // The results of a data source, such as a template, may be made from any of its arguments.
             "data" if !arguments.is_empty() => {

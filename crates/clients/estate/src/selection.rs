@@ -1,6 +1,6 @@
 //! Selects the roots of a command, and refuses a selection that cannot be run safely.
 
-use crate::estate::{DECLARE_ORDER, Estate, Writer};
+use crate::estate::{DECLARE_ORDER, DEFINITION, Estate, Writer};
 use crate::root::{DEFAULT_WORKSPACE, Root, has_objects, local_state};
 use crate::{Failure, invalid};
 use formwork_diagnostics::text;
@@ -22,10 +22,11 @@ pub struct Scope<'a> {
 }
 
 impl Estate {
-    /// Whether a root, or a directory that may be one, is at or below the working directory. Imported roots do not count.
+    /// Whether Terraform code is at or below the working directory. Imported roots do not count.
     pub fn has_roots(&self) -> bool {
         self.below().any(|at| !self.is_imported(at))
-            || self.unreadable.iter().any(|(directory, _)| directory.starts_with(&self.here))
+            || self.projects.is_empty()
+                && self.others.iter().any(|directory| directory.starts_with(&self.here))
     }
 
     fn below(&self) -> impl Iterator<Item = usize> {
@@ -40,16 +41,20 @@ impl Estate {
     /// The selected roots, and notes on the others.
     pub fn select(&self, scope: Scope<'_>) -> Result<(BTreeSet<usize>, Vec<String>), Failure> {
         let mut selected: BTreeSet<usize> = self.below().collect();
-        let mut notes = Vec::new();
+        let unreadable = self.unreadable.iter().filter(|(path, _)| path.starts_with(&self.here));
+        let unreadable: Vec<&Failure> = unreadable.map(|(_, failure)| failure).collect();
+        let mut notes =
+            Vec::from_iter(unreadable.iter().map(|own| format!("skipped a possible root: {}", own.message)));
         let mut note = |roots: Vec<usize>, reason: &str| {
             notes.extend((!roots.is_empty()).then(|| format!("skipped {}: {reason}", self.listed(roots))));
         };
         if scope.is_single {
             selected = BTreeSet::from([self.find(&self.here)?]);
-        } else if let Some((_, failure)) =
-            self.unreadable.iter().find(|(path, _)| path.starts_with(&self.here))
-        {
-            return Err(failure.clone());
+        } else if let Some(failure) = unreadable.first().filter(|_| scope.from.is_none()) {
+            return Err((*failure).clone());
+        }
+        if selected.is_empty() {
+            return Err(invalid(format!("there is no root in or below this directory. {DEFINITION}")));
         }
         note(selected.extract_if(.., |at| self.is_imported(*at)).collect(), "imported into Formwork");
         if let Some(directory) = scope.from {
@@ -69,6 +74,23 @@ impl Estate {
             readers.into_iter().filter(is_outside).collect(),
             "depends on a selected root, but is in another directory",
         );
+        // An unused module is not worth a note.
+        let others = self
+            .others
+            .iter()
+            .filter_map(|directory| Some(directory.strip_prefix(&self.here).ok()?.display().to_string()));
+        let others: Vec<String> =
+            others.filter(|path| !path.contains("modules") && !scope.is_single).collect();
+        notes.extend(
+            (!others.is_empty())
+                .then(|| format!("skipped `./{}`: no `backend` block", others.join("`, `./"))),
+        );
+        for file in scope.since.map_or(Ok(Vec::new()), |commit| self.deleted_backends(commit))? {
+            notes.push(format!(
+                "the root of `{}` is gone, and its objects stay",
+                file.strip_prefix(&self.top).unwrap_or(&file).display()
+            ));
+        }
         self.check(&selected)?;
         Ok((selected, notes))
     }
@@ -107,6 +129,26 @@ impl Estate {
             files.iter().any(|file| used.iter().any(|path| includes(path, file)))
         };
         Ok((0..self.roots.len()).filter(|at| is_changed(&self.roots[*at])).collect())
+    }
+
+    /// The files below the working directory that had a `backend` block in a commit, and whose directory is no root now.
+    fn deleted_backends(&self, commit: &str) -> Result<Vec<PathBuf>, Failure> {
+        let search = [
+            "diff",
+            "--name-only",
+            "-z",
+            "--diff-filter=D",
+            "-Gbackend \"",
+            "--end-of-options",
+            commit,
+            "--",
+            "*.tf",
+        ];
+        let mut files = self.git(&search)?;
+        files.retain(|file| {
+            file.starts_with(&self.here) && file.parent().is_some_and(|own| self.find(own).is_err())
+        });
+        Ok(files)
     }
 
     /// The files that a command of git lists.
@@ -155,14 +197,14 @@ impl Estate {
             }
             if let Some(twin) = self.twins(at).next() {
                 return Err(invalid(format!(
-                    "`{name}` and `{}` have the same state. Give each its own; in `--backend-config`, `{{root}}` stands \
+                    "`{name}` and `{}` have the same state. Pass `--workspace`, or give each its own: in `--backend-config`, `{{root}}` stands \
                      for a root's path",
                     self.name(twin)
                 )));
             }
             check_checkout(&self.roots[at])?;
         }
-        // A root that follows from none of the others is in no cycle.
+        // Only cycles and their consumers remain.
         let mut rest = selected.clone();
         while let Some(free) = rest.iter().copied().find(|at| self.graph.upstream(*at).is_disjoint(&rest)) {
             rest.remove(&free);
@@ -215,6 +257,11 @@ impl Estate {
 fn check_checkout(root: &Root) -> Result<(), Failure> {
     let name = &root.name;
     let read = |file: &str| text::read(root.directory.join(".terraform").join(file)).unwrap_or_default();
+    if root.lacks_backend_file && root.backend.is_some() {
+        return Err(invalid(format!(
+            "`{name}` lacks the backend file of this environment, so its state may be another's. Add that file, even if it is empty"
+        )));
+    }
     let workspace = read("environment");
     if root.workspace.is_none() && !["", DEFAULT_WORKSPACE].contains(&workspace.trim()) {
         return Err(invalid(format!(

@@ -69,7 +69,7 @@ impl Sources<'_> {
         self.layers.iter().rev().find_map(|(_, settings)| settings.workspace.as_deref())
     }
 
-    /// Reads some of the named files for a root. A name stands for a shared file, and then for one in the root's directory.
+    /// Reads some of the named files for a root. Each may be shared, in the root's directory, or both.
     pub(crate) fn files(
         &self,
         root: &Path,
@@ -84,7 +84,8 @@ impl Sources<'_> {
     }
 
     pub(crate) fn read(&self, path: PathBuf) -> Result<InputFile, Failure> {
-        let text = variable_text::read(self.context, &path).map_err(|error| invalid(error.to_string()))?;
+        let text = variable_text::read(self.context, &path)
+            .map_err(|error| invalid(formwork_http::with_causes(&error)))?;
         Ok(InputFile { path, text: Secret::new(text) })
     }
 
@@ -92,6 +93,10 @@ impl Sources<'_> {
     pub(crate) fn backend_values(&self, root: &str) -> Vec<(String, Secret<String>)> {
         let values = self.layers.iter().flat_map(|(_, settings)| &settings.backend_values);
         values.map(|(name, value)| (name.clone(), Secret::new(value.expose().replace(ROOT, root)))).collect()
+    }
+
+    pub(crate) fn names_backend_file(&self) -> bool {
+        self.layers.iter().any(|(_, settings)| !settings.backend_files.is_empty())
     }
 
     pub(crate) fn variables(&self) -> impl Iterator<Item = &(String, Secret<String>)> {

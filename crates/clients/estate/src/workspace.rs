@@ -12,15 +12,22 @@ use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::time::SystemTime;
 use tokio::sync::watch;
 
 /// The file with the digest of all that the last `init` depended on, as far as the program does not check that itself.
 const STAMP: &str = "initialised";
-/// The program's configuration for a root whose lock file lacks some of its providers.
+/// The program's configuration that names the installed providers, so that it reads no lock file.
 const PROVIDERS: &str = "providers.tfrc";
+/// The file that exists if the checkout's lock file is missing or incomplete, so that every command needs that.
+const UNLOCKED: &str = "unlocked";
 
 /// The directory in the scratch directory that has the mirror with substitutes.
 pub(crate) const MIRROR: &str = "mirror";
+
+/// A time that only this command has.
+static STARTED: LazyLock<SystemTime> = LazyLock::new(SystemTime::now);
 
 /// The private directory of a root in one environment, which no other command uses meanwhile.
 pub(crate) struct Workspace<'a> {
@@ -76,20 +83,14 @@ impl<'a> Workspace<'a> {
     fn stamp(&self) -> String {
         let root = self.root;
         let settings = root.modules.values().flat_map(|module| module.configuration.of_kind("terraform"));
-        let code: Vec<String> =
-            settings.map(|declared| format!("{:?}", declared.block.body.to_string())).collect();
+        let code: Vec<String> = settings.map(|declared| declared.block.body.to_string()).collect();
         let lock = fs::read_to_string(root.directory.join(LOCK_FILE)).ok();
-        // The user upgrades remote modules with an `init` in the checkout.
-        let modules =
+        // An `init` in the checkout upgrades the remote modules. Without one, each command takes the newest.
+        let upgraded =
             root.directory.join(".terraform/modules/modules.json").metadata().and_then(|own| own.modified());
-        let all = format!(
-            "{code:?} {lock:?} {:?} {:?} {:?} {:?}",
-            modules.ok(),
-            root.backend,
-            self.program.dialect,
-            self.program.version
-        );
-        sha256_hex(all.as_bytes())
+        let modules = upgraded.ok().or(root.has_floating_modules.then_some(*STARTED));
+        let program = (self.program.dialect, self.program.version);
+        sha256_hex(format!("{code:?} {lock:?} {modules:?} {:?} {program:?}", root.backend).as_bytes())
     }
 
     pub(crate) fn is_initialised(&self) -> bool {
@@ -99,7 +100,7 @@ impl<'a> Workspace<'a> {
     /// Runs `init` in a mirror, where it finds no state to migrate, and writes to a copy of the lock file.
     pub(crate) async fn initialise(&self) -> Result<Report, Failure> {
         let root = self.root;
-        for file in [STAMP, PROVIDERS, "terraform.tfstate"] {
+        for file in [STAMP, UNLOCKED, "terraform.tfstate"] {
             let _ = fs::remove_file(self.data.join(file));
         }
         let _ = fs::remove_dir_all(self.data.join("modules"));
@@ -110,7 +111,7 @@ impl<'a> Workspace<'a> {
             path.parent() == Some(&root.directory) && path.to_string_lossy().contains("terraform.tfstate")
         };
         let own = BTreeMap::from_iter(lock.clone().map(|text| (lock_file.clone(), text)));
-        mirror::build(&top, &root.directory, &own, is_state).map_err(at_path(&top))?;
+        mirror::build(&top, root, &own, is_state).map_err(at_path(&top))?;
 
         let mut arguments = vec![format!("-chdir={}", mirror::inside(&top, &root.directory).display())];
         arguments.extend(["init", "-input=false", "-no-color"].map(str::to_owned));
@@ -129,32 +130,40 @@ impl<'a> Workspace<'a> {
         let report = self.run(&arguments, |_| {}).await?;
         if report.code == Some(0) {
             let written = fs::read_to_string(mirror::inside(&top, &lock_file)).ok();
-            if let Some(written) = written.filter(|written| Some(written) != lock.as_ref()) {
-                fs::write(self.data.join(PROVIDERS), self.overrides(&written))
-                    .map_err(at_path(&self.data))?;
+            if written != lock {
+                fs::write(self.data.join(UNLOCKED), "").map_err(at_path(&self.data))?;
             }
+            let overrides = self.overrides([&lock.unwrap_or_default(), &written.unwrap_or_default()]);
+            fs::write(self.data.join(PROVIDERS), overrides).map_err(at_path(&self.data))?;
             fs::write(self.data.join(STAMP), self.stamp()).map_err(at_path(&self.data))?;
         }
         Ok(report)
     }
 
-    /// The configuration with which the program uses the providers of a lock file without reading one.
-    fn overrides(&self, lock: &str) -> String {
-        let mut lines = Vec::new();
-        for provider in parse_file(lock).unwrap_or_default().get_blocks("provider") {
-            let source = provider.labels.first().map_or("", |label| label.as_str());
-            let version = provider.body.get_attribute("version").and_then(|own| literal(&own.value));
-            let versions = self.data.join("providers").join(source);
+    /// The configuration with which the program uses the installed providers, whatever the checkout's lock file says. A later
+    /// entry of `locks` wins. One that is not installed is no longer needed.
+    fn overrides(&self, locks: [&str; 2]) -> String {
+        let mut directories = BTreeMap::new();
+        for provider in
+            locks.map(|lock| parse_file(lock).unwrap_or_default()).iter().flat_map(|lock| lock.blocks())
+        {
+            let source = provider.labels.first().map_or("", |label| label.as_str()).to_owned();
+            let version = provider
+                .body
+                .get_attribute("version")
+                .and_then(|own| literal(&own.value))
+                .unwrap_or_default();
             let platforms =
-                fs::read_dir(versions.join(version.as_ref().and_then(Value::as_str).unwrap_or_default()));
-            let directories = platforms.into_iter().flatten().flatten().map(|entry| entry.path());
-            lines.extend(
-                directories
-                    .filter(|path| path.is_dir())
-                    .map(|path| format!("{} = {}", json!(source), json!(path))),
-            );
+                self.data.join("providers").join(&source).join(version.as_str().unwrap_or_default());
+            let mut installed =
+                fs::read_dir(&platforms).into_iter().flatten().flatten().map(|entry| entry.path());
+            directories.insert(source, installed.find(|path| path.is_dir()).unwrap_or(platforms));
         }
-        format!("provider_installation {{\ndev_overrides {{\n{}\n}}\n}}\n", lines.join("\n"))
+        let lines = directories.iter().map(|(source, path)| format!("{} = {}", json!(source), json!(path)));
+        format!(
+            "provider_installation {{\ndev_overrides {{\n{}\n}}\n}}\n",
+            lines.collect::<Vec<_>>().join("\n")
+        )
     }
 
     /// The flags that set the root's variables.
@@ -210,15 +219,24 @@ impl<'a> Workspace<'a> {
     ) -> Result<Report, Failure> {
         let mut command = self.program.command();
         command.args(arguments).current_dir(&self.root.directory).env("TF_DATA_DIR", &self.data);
+        let is = |name: &str| arguments.iter().any(|word| word == name);
+        let is_remote = self.root.backend_type() == "remote";
         // `init` fails for a workspace that does not exist yet, but a remote backend has no default one.
-        if !arguments.iter().any(|word| word == "init") || self.root.backend_type() == "remote" {
+        if !is("init") || is_remote {
             command.envs(self.root.workspace.as_ref().map(|name| ("TF_WORKSPACE", name)));
         }
-        command.envs(
-            Some(self.data.join(PROVIDERS))
-                .filter(|path| path.exists())
-                .map(|path| ("TF_CLI_CONFIG_FILE", path)),
-        );
+        // `show` would spend most of its time on the providers' checksums, which the plan has just checked, and on collecting
+        // garbage. But a remote backend has its credentials in the user's configuration.
+        let is_quick = is("show") && !is_remote;
+        if is_quick || self.data.join(UNLOCKED).exists() {
+            command.env("TF_CLI_CONFIG_FILE", self.data.join(PROVIDERS));
+        }
+        command.envs(is_quick.then_some(("GOGC", "400")));
+        // Only in this process's group can `init` ask for the passphrase of a module's repository.
+        if !is("init") {
+            // In its own group it gets each signal once. A second would end it without its state.
+            command.process_group(0);
+        }
         // With the lock as its input, a program that outlives this process keeps the directory.
         command.stdin(self.lock.try_clone().map_err(at_path(&self.data))?);
         let mut diagnostics = Vec::new();

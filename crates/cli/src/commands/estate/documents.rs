@@ -24,7 +24,7 @@ pub(super) fn plan(round: &Round) -> Value {
         }));
         drift.extend(plan.drift.iter().filter(|own| own.is_undone()).map(|own| drifted(own, &own.undone)));
     }
-    let warnings = round.warnings.iter().chain(&round.unresolved);
+    let warnings = round.unresolved.iter().chain(&round.warnings).chain(&round.notes);
     let warnings: Value = warnings.map(|message| json!({ "path": "", "message": message })).collect();
     json!({
         "command_id": null,

@@ -11,7 +11,7 @@ use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::interrupt::{self, StopRequest};
-use crate::ui::{notice, say};
+use crate::ui::say;
 use formwork_api::ApiError;
 use formwork_client::project::Project;
 use formwork_config::{DataDir, Environment};
@@ -81,7 +81,11 @@ pub(super) async fn run(global: &Global, command: &Command) -> Result<Option<Exi
             let roots = round.plans.iter().map(|plan| estate.root_of(plan));
             // Any saved plan can be shown.
             if !request.only_looks || request.detailed_exitcode {
-                estate.check(&roots.collect::<Result<_, _>>()?)?;
+                let roots = roots.collect::<Result<_, _>>()?;
+                estate.check(&roots)?;
+                if request.purpose == Purpose::Destroy {
+                    runner.check_readers(&roots).await?;
+                }
             }
             round
         }
@@ -98,15 +102,16 @@ pub(super) async fn run(global: &Global, command: &Command) -> Result<Option<Exi
 async fn first_round(job: &Job<'_>) -> Result<Round, CommandError> {
     let (selected, notes) = job.estate.select(job.request.scope())?;
     if job.request.purpose == Purpose::Destroy {
-        let names = formwork_diagnostics::clean(&job.estate.listed(selected.iter().copied()));
-        say(format_args!("destroy: the roots are {names}"));
+        let workspace = job.estate.workspace().map_or_default(|name| format!(" in the workspace `{name}`"));
+        let roots = job.estate.listed(selected.iter().copied()) + &workspace;
+        say(format_args!("destroy: the roots are {}", formwork_diagnostics::clean(&roots)));
         job.runner.check_readers(&selected).await?;
     }
     job.plan(&selected, notes).await
 }
 
 fn report_drift(arguments: &Drift, round: &Round, request: &Request<'_>) -> Result<Exit, CommandError> {
-    round.warnings.iter().for_each(|warning| notice::warn(warning));
+    round.print_remarks();
     let report = drift::print(arguments, &documents::drift_report(round), Some(&request.apply_command()))?;
     Ok(if report.drifted { Exit::Changes } else { Exit::Done })
 }

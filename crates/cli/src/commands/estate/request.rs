@@ -144,6 +144,10 @@ impl<'a> Request<'a> {
             return usage(
                 "`destroy` does not take `--since`. Run it in the directory of the roots to destroy, or pass `--from`",
             );
+        } else if self.output.terraform_json.is_some() {
+            return usage(
+                "`--terraform-json` cannot join these roots. Use `--json`, or run `tofu show -json` for each",
+            );
         } else if self.detailed_exitcode && !self.only_looks {
             return usage("`--detailed-exitcode` requires `--dry-run` or `--plan-out`");
         }
@@ -153,7 +157,6 @@ impl<'a> Request<'a> {
         let mut flags = vec![
             ("--message", global.message.is_some()),
             ("--emergency", global.emergency.is_some()),
-            ("--terraform-json", self.output.terraform_json.is_some()),
             ("rules/", !crate::commands::rules::to_send(command)?.is_empty()),
         ];
         match command {

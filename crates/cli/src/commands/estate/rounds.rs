@@ -11,11 +11,11 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::activity::{self, Phase};
 use crate::ui::progress::Progress;
-use crate::ui::{error, hint, machine, notice, plan, plan_report, prompt, say};
-use formwork_api::ErrorDetail;
+use crate::ui::{machine, notice, plan, plan_report, prompt, say};
 use formwork_api::view::{FormaResult, decode};
-use formwork_core_model::{ErrorCode, Severity, SourceMap};
-use formwork_estate::{Applied, Estate, Planned, Purpose, RootPlan, Runner};
+use formwork_api::{ErrorDetail, ShownAction};
+use formwork_core_model::ErrorCode;
+use formwork_estate::{Applied, Change, Estate, Planned, Purpose, RootPlan, Runner};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -30,6 +30,8 @@ pub(super) struct Round {
     pub(super) plans: Vec<RootPlan>,
     /// The roots that it leaves out, in the same order and in the form of the API.
     pub(super) waiting: Vec<Value>,
+    /// The remarks on the selection of the roots.
+    pub(super) notes: Vec<String>,
     pub(super) warnings: Vec<String>,
     /// The problems of the links that may change the order.
     pub(super) unresolved: Vec<String>,
@@ -38,6 +40,11 @@ pub(super) struct Round {
 impl Round {
     pub(super) fn has_changes(&self) -> bool {
         self.plans.iter().any(|plan| !plan.changes.is_empty())
+    }
+
+    pub(super) fn print_remarks(&self) {
+        self.notes.iter().for_each(|note| say(format_args!("note: {}", formwork_diagnostics::clean(note))));
+        self.warnings.iter().chain(&self.unresolved).for_each(|warning| notice::warn(warning));
     }
 
     /// The ways past the drift that stops this plan; `None` if none does.
@@ -50,7 +57,11 @@ impl Round {
         });
         let names: Vec<String> = stopping.collect();
         let flags = force_flags(&names.iter().map(String::as_str).collect::<Vec<_>>());
-        (!names.is_empty()).then(|| format!("update the code, leave the objects as they are with `--on-drift keep`, or overwrite the changes with {flags}"))
+        let advice = format!(
+            "update the code, or plan again with {flags} to overwrite the changes. `--on-drift keep` leaves out the objects \
+             that you have not edited"
+        );
+        (!names.is_empty()).then_some(advice)
     }
 }
 
@@ -69,19 +80,31 @@ impl Job<'_> {
     pub(super) async fn plan(
         &self,
         roots: &BTreeSet<usize>,
-        warnings: Vec<String>,
+        notes: Vec<String>,
     ) -> Result<Round, CommandError> {
         let _phase = activity::enter(Phase::PlanningRoots);
-        let mut round = Round { warnings, ..Round::default() };
+        let mut round = Round { notes, ..Round::default() };
         let mut failures = Vec::new();
         for (at, planned) in self.runner.plan(roots).await {
             let name = self.estate.name(at);
-            round.warnings.extend(self.estate.outside_reads(at));
+            round.notes.extend(self.estate.outside_reads(at));
             round.unresolved.extend(self.estate.unresolved_reads(at));
             match planned {
                 Planned::Plan(mut plan) => {
                     round.warnings.extend(plan.warnings.iter().map(|text| format!("`{name}`: {text}")));
                     round.unresolved.append(&mut plan.unresolved);
+                    let creates = |own: &Change| own.action == ShownAction::Create;
+                    if !plan.changes.is_empty()
+                        && plan.unchanged.is_empty()
+                        && plan.drift.is_empty()
+                        && plan.changes.iter().all(creates)
+                    {
+                        let place = self
+                            .estate
+                            .workspace()
+                            .map_or_default(|name| format!(" in the workspace `{name}`"));
+                        round.notes.push(format!("`{name}` has no objects{place} yet"));
+                    }
                     round.plans.push(*plan);
                 }
                 Planned::Waits(awaited, error) => {
@@ -107,7 +130,7 @@ impl Job<'_> {
             all
         });
         let Some(failure) = joined else { return Ok(round) };
-        round.unresolved.iter().for_each(|problem| notice::warn(problem));
+        round.print_remarks();
         Err(failure.into())
     }
 
@@ -124,7 +147,7 @@ impl Job<'_> {
         }
         let advice = match self.request.plan {
             Some(_) => "plan them with the same options".to_owned(),
-            None => format!("to continue, {}", hint::run(&self.request.apply_command())),
+            None => "to continue, repeat the command".to_owned(),
         };
         report.conclude(exit, self.request.output, &advice)
     }
@@ -150,7 +173,7 @@ impl Job<'_> {
     fn show(&self, round: &Round) -> Result<(Value, FormaResult), CommandError> {
         let document = documents::plan(round);
         let planned: FormaResult = decode(&document)?;
-        error::print_details_in(&planned.plan.warnings, Severity::Warning, &SourceMap::default());
+        round.print_remarks();
         if !self.is_machine() {
             let options = plan::Options { source: None, all_properties: self.request.all_properties };
             plan_report::show(&planned, options, self.request.output.plan_format)?;

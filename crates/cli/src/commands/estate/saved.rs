@@ -5,6 +5,7 @@ use super::rounds::{Job, Round};
 use crate::commands::forma::plan_file;
 use crate::context::{self, context};
 use crate::error::CommandError;
+use crate::ui::say;
 use formwork_client::files::is_pipe;
 use formwork_estate::{Purpose, Settings};
 use serde::{Deserialize, Serialize};
@@ -45,7 +46,14 @@ impl SavedPlan {
             job.request.verb(),
             path,
             &serde_json::to_string(&saved).map_err(std::io::Error::from)?,
-        )
+        )?;
+        let Settings { variables, backend_values, var_files, .. } = &job.request.settings;
+        if !variables.is_empty() || !backend_values.is_empty() || *var_files != saved.settings.var_files {
+            say(format_args!(
+                "note: it has no value of `-p`, `--backend-config` or a pipe, so pass those again"
+            ));
+        }
+        Ok(())
     }
 
     /// Reads a plan file; `None` if it is of another kind.
@@ -77,9 +85,10 @@ impl SavedPlan {
         if context().environment().is_some_and(|name| Some(name) != self.environment.as_deref())
             || given.workspace.is_some() && given.workspace != workspace
         {
-            let message =
-                "the plan is for another environment or workspace. Pass the one that it was made with";
-            return Err(CommandError::Argument(message.to_owned()));
+            let name = self.environment.or(workspace).map_or_default(|name| format!(", `{name}`"));
+            return Err(CommandError::Argument(format!(
+                "the plan is for another environment or workspace{name}. Pass that one"
+            )));
         }
         *here = top.join(self.directory).components().collect();
         context::set_project(Some(here), self.environment.as_deref());

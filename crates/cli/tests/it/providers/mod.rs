@@ -8,6 +8,8 @@ mod credentials;
 #[cfg(feature = "terraform")]
 mod discovery;
 #[cfg(feature = "terraform")]
+mod estates;
+#[cfg(feature = "terraform")]
 mod existing;
 #[cfg(feature = "terraform")]
 mod global_types;

@@ -1,0 +1,108 @@
+//! Terraform roots on their own backends, with a real provider and no lock file.
+
+use formwork_rig::{Program, Terraform, close_environment, or_skip};
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+const NETWORK: &str = r#"terraform {
+  backend "local" { path = "../../network.tfstate" }
+}
+resource "terraform_data" "network" {}
+output "id" { value = terraform_data.network.id }
+output "cidr" { value = "10.0.0.0/16" }
+"#;
+
+const APP: &str = r#"terraform {
+  backend "local" { path = "../../app.tfstate" }
+  required_providers {
+    local = { source = "registry.terraform.io/hashicorp/local" }
+  }
+}
+data "terraform_remote_state" "network" {
+  backend = "local"
+  config  = { path = "../../network.tfstate" }
+}
+resource "terraform_data" "app" { input = data.terraform_remote_state.network.outputs.id }
+resource "local_file" "firewall" {
+  filename = "../../firewall"
+  content  = "allow ${data.terraform_remote_state.network.outputs.cidr}"
+}
+"#;
+
+struct Repository {
+    home: tempfile::TempDir,
+    terraform: Terraform,
+}
+
+impl Repository {
+    fn new(program: Program) -> Option<Self> {
+        let this =
+            Self { home: tempfile::tempdir().unwrap(), terraform: or_skip(Terraform::preferring(program))? };
+        for (root, code) in [("network", NETWORK), ("app", APP)] {
+            fs::create_dir_all(this.path("repo").join(root)).unwrap();
+            fs::write(this.path("repo").join(root).join("main.tf"), code).unwrap();
+        }
+        Some(this)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.home.path().join(name)
+    }
+
+    /// Runs a command that must end with this code, and returns all that it printed.
+    fn run(&self, code: i32, line: &str) -> String {
+        let program = self.terraform.command(self.home.path()).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_formwork"));
+        close_environment(&mut command, self.home.path()).env("FORMWORK_TERRAFORM", program.get_program());
+        command.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        command.args(line.split(' ')).args(["--progress", "none"]).current_dir(self.path("repo"));
+        let ran = command.stdin(Stdio::null()).output().unwrap();
+        let output = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
+        assert_eq!(ran.status.code(), Some(code), "{line}\n{output}");
+        output
+    }
+}
+
+fn is_planned_applied_and_destroyed(program: Program) {
+    let Some(repository) = Repository::new(program) else { return };
+    let firewall = repository.path("firewall");
+    assert!(
+        repository
+            .run(10, "plan --all --detailed-exitcode")
+            .contains("app       waits for the output `id` of network")
+    );
+    repository.run(0, "apply --all --yes");
+
+    fs::write(repository.path("repo/network/main.tf"), NETWORK.replace("10.0.", "10.1.")).unwrap();
+    let plan = repository.run(0, "plan --all --plan-out ../next.plan");
+    insta::allow_duplicates! {
+        insta::assert_snapshot!(plan, @"");
+    }
+    repository.run(0, "apply --plan ../next.plan --yes");
+    assert_eq!(fs::read_to_string(&firewall).unwrap(), "allow 10.1.0.0/16");
+
+    fs::write(&firewall, "allow all").unwrap();
+    assert!(repository.run(10, "drift --all --detailed-exitcode").contains("local_file.firewall"));
+    assert!(repository.run(3, "apply --all --yes").contains("--force=app/local_file.firewall"));
+    repository.run(0, "apply --all --yes --on-drift keep");
+    assert_eq!(fs::read_to_string(&firewall).unwrap(), "allow all");
+    repository.run(0, "apply --all --yes --force=app/local_file.firewall");
+
+    assert!(repository.run(2, "plan --all --submit").contains("import terraform"));
+    repository.run(2, "destroy --since HEAD --yes");
+    repository.run(0, "destroy --all --yes");
+    assert!(!firewall.exists());
+    // No lock file, and no other, has appeared.
+    assert_eq!(fs::read_dir(repository.path("repo/app")).unwrap().count(), 1);
+}
+
+#[test]
+fn an_untouched_repository_is_planned_applied_and_destroyed_with_opentofu() {
+    is_planned_applied_and_destroyed(Program::OpenTofu);
+}
+
+#[test]
+fn an_untouched_repository_is_planned_applied_and_destroyed_with_terraform() {
+    is_planned_applied_and_destroyed(Program::Terraform);
+}
