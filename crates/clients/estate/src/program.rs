@@ -116,9 +116,6 @@ pub(crate) async fn run(
     mut signals: watch::Receiver<usize>,
     mut on_line: impl FnMut(&[u8]),
 ) -> io::Result<Ended> {
-    if *signals.borrow_and_update() > 0 {
-        return Ok(Ended { code: None, stderr: String::new() });
-    }
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| scratch.join(name));
 
     let mut child = command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?).spawn()?;

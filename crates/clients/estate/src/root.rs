@@ -73,7 +73,7 @@ impl Root {
             inputs: Inputs::new(),
             name,
         };
-        root.inputs = root.constants(&configuration, sources)?;
+        root.inputs = root.constants(&configuration, sources);
         root.backend = configuration.backend(&root.inputs);
         root.lacks_backend_file = root.backend_files.is_empty() && sources.names_backend_file();
         if let Some((_, settings)) = &mut root.backend {
@@ -90,18 +90,21 @@ impl Root {
     }
 
     /// The values of the variables. If a file is invalid, none is known, and the program reports the error.
-    fn constants(&self, configuration: &Configuration, sources: &Sources<'_>) -> Result<Inputs, Failure> {
+    fn constants(&self, configuration: &Configuration, sources: &Sources<'_>) -> Inputs {
         let automatic = automatic_files(&self.directory).into_iter().map(|path| sources.read(path));
-        let automatic: Vec<InputFile> = automatic.collect::<Result<_, _>>()?;
-        let files = automatic.iter().chain(&self.var_files);
-        let texts: Vec<_> = files.map(|file| (String::new(), file.text.expose().clone())).collect();
+
         let environment = |name: &str| std::env::var(format!("TF_VAR_{name}")).ok();
-        let mut values = assigned_values(configuration, &environment, &texts).unwrap_or_else(|_| json!({}));
+        let values = automatic.collect::<Result<Vec<_>, _>>().ok().and_then(|automatic| {
+            let files = automatic.iter().chain(&self.var_files);
+            let texts: Vec<_> = files.map(|file| (String::new(), file.text.expose().clone())).collect();
+            assigned_values(configuration, &environment, &texts).ok()
+        });
+        let mut values = values.unwrap_or_else(|| json!({}));
         for (name, value) in &self.variables {
             values[name] = value.expose().as_str().into();
         }
         let declared = configuration.of_kind("variable").filter_map(|block| block.label(0));
-        Ok(declared.map(|name| (name.to_owned(), values.get(name).cloned())).collect())
+        declared.map(|name| (name.to_owned(), values.get(name).cloned())).collect()
     }
 
     /// Follows the calls with relative sources. A remote module counts as a read if its name says so.

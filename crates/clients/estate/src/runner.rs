@@ -330,18 +330,36 @@ impl<'a> Runner<'a> {
             arguments.extend(workspace.variables()?);
         }
         arguments.push(workspace.plan_file());
+        let mut failed_updates = Vec::new();
         let on_line = |line: &[u8]| {
             let event: Value = serde_json::from_slice(line).unwrap_or_default();
+            if event["type"] == "apply_errored" && event["hook"]["action"] == "update" {
+                failed_updates.extend(
+                    event["hook"]["resource"]["addr"].as_str().map(|address| format!("-target={address}")),
+                );
+            }
             step(&shown.name, &event, &|text| secrets.redact(text).into_owned())
                 .into_iter()
                 .for_each(on_step);
         };
         let report = workspace.run(&arguments, on_line).await?;
         if report.code == Some(0) {
-            Ok(outcome)
-        } else {
-            Err(report.failure("apply", workspace.root, &secrets))
+            return Ok(outcome);
         }
+        let mut error = report.failure("apply", workspace.root, &secrets);
+        if !failed_updates.is_empty() && !self.refresh(&workspace, failed_updates).await {
+            error.message += "\nIts state may have values that were not applied. If the next apply stops at them as drift, pass `--force`";
+        }
+        Err(error)
+    }
+
+    /// Reads some objects into the state. After a failed update, many providers store the planned values, so that the real ones
+    /// would look like drift. Returns whether that has worked.
+    async fn refresh(&self, workspace: &Workspace<'_>, targets: Vec<String>) -> bool {
+        let Ok(variables) = workspace.variables() else { return false };
+        let command = ["apply", "-refresh-only", "-auto-approve"].map(str::to_owned).to_vec();
+        let arguments = [command, self.common_arguments(), variables, targets].concat();
+        workspace.run(&arguments, |_| {}).await.is_ok_and(|report| report.code == Some(0))
     }
 }
 

@@ -113,7 +113,7 @@ impl Flow {
 
     /// Adds the secret parts of the values that a block defines.
     fn follow(&mut self, key: &str, block: &TopLevelBlock, modules: &BTreeMap<String, ModuleCode>) {
-        let Some(mut known) = self.0.get(key).cloned() else { return };
+        let mut known = self.0.get(key).cloned().unwrap_or_default();
         let each = block.attribute("for_each").map_or_default(|all| Search::new(&known, block).parts(all));
         known.extend(below("each", below("value", parts_at(&each, &[None]))));
         let arguments = Search::new(&known, block).in_body(&block.block.body);

@@ -220,14 +220,19 @@ impl<'a> Workspace<'a> {
         let mut command = self.program.command();
         command.args(arguments).current_dir(&self.root.directory).env("TF_DATA_DIR", &self.data);
         let is = |name: &str| arguments.iter().any(|word| word == name);
+        // The first request to stop still lets a state be put right.
+        let mut signals = self.signals.clone();
+        if *signals.borrow_and_update() > usize::from(is("-refresh-only")) {
+            return Ok(Report::default());
+        }
         let is_remote = self.root.backend_type() == "remote";
         // `init` fails for a workspace that does not exist yet, but a remote backend has no default one.
         if !is("init") || is_remote {
             command.envs(self.root.workspace.as_ref().map(|name| ("TF_WORKSPACE", name)));
         }
-        // `show` would spend most of its time on the providers' checksums, which the plan has just checked, and on collecting
+        // These would spend most of their time on the providers' checksums, which a plan checks anyway, and on collecting
         // garbage. But a remote backend has its credentials in the user's configuration.
-        let is_quick = is("show") && !is_remote;
+        let is_quick = (is("show") || is("pull")) && !is_remote;
         if is_quick || self.data.join(UNLOCKED).exists() {
             command.env("TF_CLI_CONFIG_FILE", self.data.join(PROVIDERS));
         }
@@ -247,7 +252,7 @@ impl<'a> Workspace<'a> {
                 }
                 _ => on_line(line),
             };
-        let ended = program::run(command, &self.scratch, self.signals.clone(), sort).await;
+        let ended = program::run(command, &self.scratch, signals, sort).await;
         let Ended { code, stderr } = ended.map_err(at_path(Path::new(&self.program.path)))?;
         if code != Some(0) && !stderr.trim().is_empty() {
             diagnostics

@@ -94,7 +94,8 @@ impl Job<'_> {
                     round.warnings.extend(plan.warnings.iter().map(|text| format!("`{name}`: {text}")));
                     round.unresolved.append(&mut plan.unresolved);
                     let creates = |own: &Change| own.action == ShownAction::Create;
-                    if !plan.changes.is_empty()
+                    let is_destroy = self.request.purpose == Purpose::Destroy;
+                    if plan.changes.is_empty() == is_destroy
                         && plan.unchanged.is_empty()
                         && plan.drift.is_empty()
                         && plan.changes.iter().all(creates)
@@ -103,7 +104,7 @@ impl Job<'_> {
                             .estate
                             .workspace()
                             .map_or_default(|name| format!(" in the workspace `{name}`"));
-                        round.notes.push(format!("`{name}` has no objects{place} yet"));
+                        round.notes.push(format!("`{name}` has no objects{place}"));
                     }
                     round.plans.push(*plan);
                 }

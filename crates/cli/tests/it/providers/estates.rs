@@ -37,11 +37,13 @@ struct Repository {
 
 impl Repository {
     fn new(program: Program) -> Option<Self> {
-        let this =
-            Self { home: tempfile::tempdir().unwrap(), terraform: or_skip(Terraform::preferring(program))? };
+        let this = Self {
+            home: tempfile::tempdir().expect("a directory"),
+            terraform: or_skip(Terraform::preferring(program))?,
+        };
         for (root, code) in [("network", NETWORK), ("app", APP)] {
-            fs::create_dir_all(this.path("repo").join(root)).unwrap();
-            fs::write(this.path("repo").join(root).join("main.tf"), code).unwrap();
+            fs::create_dir_all(this.path("repo").join(root)).expect("a directory");
+            fs::write(this.path("repo").join(root).join("main.tf"), code).expect("written");
         }
         Some(this)
     }
@@ -52,12 +54,12 @@ impl Repository {
 
     /// Runs a command that must end with this code, and returns all that it printed.
     fn run(&self, code: i32, line: &str) -> String {
-        let program = self.terraform.command(self.home.path()).unwrap();
+        let program = self.terraform.command(self.home.path()).expect("the program");
         let mut command = Command::new(env!("CARGO_BIN_EXE_formwork"));
         close_environment(&mut command, self.home.path()).env("FORMWORK_TERRAFORM", program.get_program());
         command.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
         command.args(line.split(' ')).args(["--progress", "none"]).current_dir(self.path("repo"));
-        let ran = command.stdin(Stdio::null()).output().unwrap();
+        let ran = command.stdin(Stdio::null()).output().expect("it starts");
         let output = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
         assert_eq!(ran.status.code(), Some(code), "{line}\n{output}");
         output
@@ -74,19 +76,35 @@ fn is_planned_applied_and_destroyed(program: Program) {
     );
     repository.run(0, "apply --all --yes");
 
-    fs::write(repository.path("repo/network/main.tf"), NETWORK.replace("10.0.", "10.1.")).unwrap();
+    fs::write(repository.path("repo/network/main.tf"), NETWORK.replace("10.0.", "10.1.")).expect("written");
     let plan = repository.run(0, "plan --all --plan-out ../next.plan");
     insta::allow_duplicates! {
-        insta::assert_snapshot!(plan, @"");
+        insta::assert_snapshot!(plan, @r#"
+        Plan   1 to replace · 1 output to change · 2 unchanged
+
+          ± local_file  local_file.firewall   in stack app           app/main.tf:12
+              content  "allow 10.0.0.0/16" → "allow 10.1.0.0/16"   forces replacement
+
+          ~ output cidr   of stack network
+              value  "10.0.0.0/16" → "10.1.0.0/16"
+
+        Stacks
+          network   1 output to change · 1 unchanged
+          app       1 to replace · 1 unchanged
+
+        Summary   1 to replace · 1 output to change · 2 unchanged
+          replace  local_file  app/local_file.firewall
+        apply: saved the plan to ../next.plan; to apply it, run `formwork apply --plan ../next.plan`
+        "#);
     }
     repository.run(0, "apply --plan ../next.plan --yes");
-    assert_eq!(fs::read_to_string(&firewall).unwrap(), "allow 10.1.0.0/16");
+    assert_eq!(fs::read_to_string(&firewall).expect("the file"), "allow 10.1.0.0/16");
 
-    fs::write(&firewall, "allow all").unwrap();
+    fs::write(&firewall, "allow all").expect("written");
     assert!(repository.run(10, "drift --all --detailed-exitcode").contains("local_file.firewall"));
     assert!(repository.run(3, "apply --all --yes").contains("--force=app/local_file.firewall"));
     repository.run(0, "apply --all --yes --on-drift keep");
-    assert_eq!(fs::read_to_string(&firewall).unwrap(), "allow all");
+    assert_eq!(fs::read_to_string(&firewall).expect("the file"), "allow all");
     repository.run(0, "apply --all --yes --force=app/local_file.firewall");
 
     assert!(repository.run(2, "plan --all --submit").contains("import terraform"));
@@ -94,7 +112,7 @@ fn is_planned_applied_and_destroyed(program: Program) {
     repository.run(0, "destroy --all --yes");
     assert!(!firewall.exists());
     // No lock file, and no other, has appeared.
-    assert_eq!(fs::read_dir(repository.path("repo/app")).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(repository.path("repo/app")).expect("the root").count(), 1);
 }
 
 #[test]

@@ -150,8 +150,14 @@ module "wrap" {
 output "wrapped" { value = module.wrap.it }
 output "port" { value = "${local.db.port}/tcp" }"#;
     repository.root("middle", &(reads("db") + code));
-    repository.root("app", &reads("middle"));
+    repository.write(
+        "read/main.tf",
+        &(reads("middle") + "output \"it\" { value = data.terraform_remote_state.middle.outputs.wrapped }"),
+    );
+    repository
+        .root("app", "module \"read\" { source = \"../read\" }\noutput \"own\" { value = module.read.it }");
+    repository.root("web", &reads("app"));
     let estate = repository.estate();
-    let secret = SecretOutputs::from_estate(&estate).read_by(0, "data.terraform_remote_state.middle");
-    assert_eq!(serde_json::json!(secret), serde_json::json!([["wrapped", "a"]]));
+    let secret = SecretOutputs::from_estate(&estate).read_by(3, "data.terraform_remote_state.app");
+    assert_eq!(serde_json::json!(secret), serde_json::json!([["own", "a"]]));
 }

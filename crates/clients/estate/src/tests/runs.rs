@@ -98,7 +98,13 @@ async fn a_consumer_is_planned_with_planned_outputs_and_applied_with_real_ones()
     assert_eq!(site.apply(&saved).await, ["finished", "finished"]);
     let state = repository.read("../app.tfstate");
     assert!(state.contains("6543") && !state.contains("linked"), "{state}");
-    assert_eq!(site.apply(&saved).await, ["unchanged", "unchanged"]);
+    // Nothing tells whether a secret is the planned one.
+    assert!(site.apply(&saved).await[0].contains("no longer update `output.password`"));
+
+    repository.edit("db/main.tf", "6543", "1");
+    let saved = site.saved(Purpose::Apply).await;
+    assert_eq!(site.apply(&saved).await, ["finished", "finished"]);
+    assert_eq!(site.apply(&saved).await[0], "unchanged");
 }
 
 #[tokio::test]
@@ -118,6 +124,19 @@ async fn a_change_that_was_not_shown_is_not_applied() {
     }
     assert!(site.apply(&saved.replace("5432", "1")).await[0].contains("other values than were shown"));
     assert!(!site.repository.path("../db.tfstate").exists());
+}
+
+#[tokio::test]
+async fn a_saved_plan_needs_its_code_and_its_variables() {
+    let Some(site) = Site::new() else { return };
+    site.repository.write("db/region.tf", "variable \"region\" { default = \"a\" }");
+    let plans: Vec<RootPlan> = serde_json::from_str(&site.saved(Purpose::Apply).await).unwrap();
+    let fits = || plans.iter().map(|plan| site.repository.estate().root_of(plan).is_ok()).collect::<Vec<_>>();
+    assert_eq!(fits(), [true, true]);
+    site.repository.write("db/terraform.tfvars", "region = \"b\"");
+    assert_eq!(fits(), [false, true]);
+    site.repository.edit("modules/db/main.tf", "path.module", "path.root");
+    assert_eq!(fits(), [false, false]);
 }
 
 #[tokio::test]

@@ -16,13 +16,13 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 15] = [
+const MIGRATIONS: [&[&str]; 16] = [
     FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10,
-    FORMAT_11, FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15,
+    FORMAT_11, FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, FORMAT_16,
 ];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 15;
+pub(crate) const KNOWN_FORMAT: u32 = 16;
 
 /// The format of the first release.
 const OLDEST_FORMAT: u32 = 3;
@@ -143,6 +143,10 @@ const FORMAT_14: &[&str] = &[];
 /// The tables stay as they are, and the response to a row's last write is its baseline. An older program's next write would
 /// forget the drift of the properties that it leaves alone.
 const FORMAT_15: &[&str] = &[];
+
+/// The tables stay as they are. An older program would give the readers of a destroyed root its retired state, and resume an
+/// operation with other providers than a root's lock file has.
+const FORMAT_16: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

@@ -271,7 +271,7 @@ fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
     let place = Place::new();
     drop(place.filled("store"));
     let mut before = place.readable("store");
-    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("15".into())]));
+    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("16".into())]));
     let older = &format!(
         "{}; DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'",
         migration::BACK_TO_10

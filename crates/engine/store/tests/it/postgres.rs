@@ -88,7 +88,7 @@ async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     migration::assert_whole(&open(&address).await.unwrap()).await;
     tamper(
         &address,
-        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '15'; END $$",
+        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '16'; END $$",
     )
     .await;
 }

@@ -99,7 +99,7 @@ fn a_newer_format_is_refused_and_left_alone() {
     let file = File::new();
     tamper(&file.path(), "UPDATE meta SET value = '99' WHERE key = 'format'");
     let refused = SqliteStore::open(file.path(), &file.options).map(drop);
-    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 15 })), "{refused:?}");
+    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 16 })), "{refused:?}");
 }
 
 #[tokio::test]
@@ -112,7 +112,7 @@ async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     let connection = rusqlite::Connection::open(&path).unwrap();
     let format: String =
         connection.query_row("SELECT value FROM meta WHERE key = 'format'", [], |row| row.get(0)).unwrap();
-    assert_eq!(format, "15");
+    assert_eq!(format, "16");
 }
 
 #[test]
