@@ -168,6 +168,14 @@ mod tests {
     }
 
     #[test]
+    fn a_variable_keeps_the_name_of_a_flag_of_roots() {
+        let Static::Apply(apply) = parsed("f plan FILE --workspace", "workspace").expect("parsed") else {
+            panic!("no apply")
+        };
+        assert_eq!((apply.forma.property.len(), apply.forma.all.workspace), (1, None));
+    }
+
+    #[test]
     fn an_argument_for_one_forma_is_rejected_with_a_remedy() {
         for (line, expected) in [
             ("f plan --all FILE", "`--all` cannot be used with a file. To use one forma"),

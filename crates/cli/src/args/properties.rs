@@ -48,6 +48,9 @@ const ENVIRONMENT: &str = "environment";
 
 const STACK: &str = "stack";
 
+/// The flags that concern only Terraform roots, and so mean nothing beside a forma.
+const OF_ROOTS: [&str; 3] = ["since", "workspace", "backend-config"];
+
 /// formae's flag for the file, which is dropped from the line.
 const FILE_FLAG: &str = "forma-file";
 
@@ -127,6 +130,7 @@ impl FormaLine {
                 Ok(project) => project.is_some_and(|project| !project.environments().is_empty()),
                 Err(_) => true,
             },
+            _ if OF_ROOTS.contains(&long) => false,
             _ => self.is_built_in(long),
         }
     }
@@ -382,6 +386,7 @@ mod tests {
         let tree = command_tree();
         for name in COMMANDS {
             let flags = tree.find_subcommand(name).expect(name).get_arguments().flat_map(spellings);
+            let flags = flags.filter(|flag| !OF_ROOTS.contains(flag));
             for flag in flags.chain([FILE_FLAG]).filter(|flag| !RESERVED.contains(flag) && *flag != STACK) {
                 for rest in [format!("--{flag} x FILE"), format!("FILE --{flag}"), format!("--{flag}=x FILE")]
                 {

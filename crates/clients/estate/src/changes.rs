@@ -39,7 +39,7 @@ pub struct RootPlan {
     /// The outputs after the apply, as a state has them; `None` for one that is not known yet.
     #[serde(skip)]
     pub(crate) outputs: BTreeMap<String, Option<Secret<String>>>,
-    /// The strings of its sensitive outputs before the apply. Its code may no longer have those.
+    /// The secret strings in its outputs before the apply. Its code may no longer have those.
     #[serde(skip)]
     pub(crate) old_secrets: Vec<Secret<String>>,
 }
@@ -133,16 +133,6 @@ pub(crate) fn planned_outputs(plan: &Value) -> BTreeMap<String, Option<Secret<St
     outputs
 }
 
-/// The strings of the sensitive outputs that a root has before the apply of a plan.
-pub(crate) fn old_secrets(plan: &Value) -> Vec<Secret<String>> {
-    let mut texts = Vec::new();
-    let changes = plan["output_changes"].as_object().into_iter().flat_map(Map::values);
-    for change in changes.filter(|change| change["before_sensitive"] == true) {
-        for_each_text(&change["before"], &mut |text| texts.push(Secret::new(text.to_owned())));
-    }
-    texts
-}
-
 /// Knows the secrets of one plan of a root.
 pub(crate) struct Reader<'a> {
     pub(crate) root: &'a Root,
@@ -175,6 +165,17 @@ impl Reader<'_> {
             ["before", "after"].iter().flat_map(|side| repeating(&entry["change"][side], &self.secrets)),
         );
         parts
+    }
+
+    /// The secret strings in a root's outputs before the apply, also those that it only passes on.
+    pub(crate) fn old_secrets(&self, entries: &BTreeMap<String, Value>) -> Vec<Secret<String>> {
+        let mut texts = Vec::new();
+        for entry in entries.values().filter(|entry| entry["type"] == OUTPUT) {
+            for part in masking::secret_values(&entry["change"]["before"], &self.secret_parts(entry)) {
+                for_each_text(part, &mut |text| texts.push(Secret::new(text.to_owned())));
+            }
+        }
+        texts
     }
 
     /// The id of an existing object. That of one with secrets may be their checksum, and a random value is its own id.

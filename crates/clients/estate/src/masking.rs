@@ -39,12 +39,19 @@ fn is_secret(value: &Value, secret: &Paths) -> bool {
     !value.is_null() && secret.iter().any(|path| path.is_empty() || is_scalar)
 }
 
-/// Adds the strings in the secret parts of a value to those that are searched for.
-pub(crate) fn collect(value: &Value, secret: &Paths, secrets: &mut Redactor) {
+/// The secret parts of a value.
+pub(crate) fn secret_values<'v>(value: &'v Value, secret: &Paths) -> Vec<&'v Value> {
     if is_secret(value, secret) {
-        secrets.add_json(value);
-    } else if !secret.is_empty() {
-        children(value).for_each(|(key, child)| collect(child, &of_child(secret, value, key), secrets));
+        return vec![value];
+    }
+    let children = children(value).filter(|_| !secret.is_empty());
+    children.flat_map(|(key, child)| secret_values(child, &of_child(secret, value, key))).collect()
+}
+
+/// Adds the strings in those to the ones that are searched for.
+pub(crate) fn collect(value: &Value, secret: &Paths, secrets: &mut Redactor) {
+    for part in secret_values(value, secret) {
+        secrets.add_json(part);
     }
 }
 

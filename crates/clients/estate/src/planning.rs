@@ -142,7 +142,7 @@ impl Runner<'_> {
             limits: request.limits.to_vec(),
             digest: String::new(),
             outputs: changes::planned_outputs(&document),
-            old_secrets: changes::old_secrets(&document),
+            old_secrets: reader.old_secrets(&entries),
             changes,
         };
         let failure =

@@ -140,6 +140,22 @@ async fn a_saved_plan_needs_its_code_and_its_variables() {
 }
 
 #[tokio::test]
+async fn a_secret_stays_masked_when_the_code_no_longer_has_it() {
+    let Some(site) = Site::new() else { return };
+    let repository = &site.repository;
+    repository.root(
+        "app",
+        &(reads("db") + "output \"login\" { value = data.terraform_remote_state.db.outputs.password }"),
+    );
+    repository.root("web", &(reads("app") + "resource \"terraform_data\" \"web\" { input = data.terraform_remote_state.app.outputs.login }"));
+    assert_eq!(site.apply(&site.saved(Purpose::Apply).await).await, ["finished"; 3]);
+    repository.root("db", "");
+    repository.edit("app/main.tf", "data.terraform_remote_state.db.outputs.password", "\"none\"");
+    let saved = site.saved(Purpose::Apply).await;
+    assert!(saved.contains("terraform_data.web") && !saved.contains("first-secret"), "{saved}");
+}
+
+#[tokio::test]
 async fn a_consumer_waits_only_for_an_unknown_output_that_it_uses() {
     let Some(site) = Site::new() else { return };
     site.repository.edit(
