@@ -1,7 +1,7 @@
 //! `--all` and the related flags, which run a command on the formae that `formwork.json` lists, or else on Terraform roots.
 
 use super::{Command, Static};
-use crate::error::CommandError;
+
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
@@ -54,7 +54,7 @@ fn flags_of(command: &Static) -> Option<&AllFlags> {
 }
 
 /// Rejects the flags of roots that keep their own backends. The command is about something else.
-pub(crate) fn reject_flags_of_roots(command: &Command) -> Result<(), CommandError> {
+pub(crate) fn reject_flags_of_roots(command: &Command) -> Result<(), String> {
     let Command::Static(command) = command else { return Ok(()) };
     match flags_of(command) {
         Some(flags)
@@ -62,7 +62,7 @@ pub(crate) fn reject_flags_of_roots(command: &Command) -> Result<(), CommandErro
         {
             let message = "`--since`, `--workspace` and `--backend-config` are only for Terraform roots on their own backends, \
                            which `--all` finds if no formae are listed. Leave them out";
-            Err(CommandError::Argument(message.to_owned()))
+            Err(message.to_owned())
         }
         _ => Ok(()),
     }

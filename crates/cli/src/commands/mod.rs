@@ -12,6 +12,7 @@ mod command;
 mod command_status;
 mod completions;
 mod configure;
+mod confirmation;
 mod console;
 mod deploy;
 mod drift;
@@ -163,7 +164,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 if let Some(exit) = Box::pin(estate::run(&global, &command)).await? {
                     return Ok(exit);
                 }
-                crate::args::reject_flags_of_roots(&command)?;
+                crate::args::reject_flags_of_roots(&command).map_err(CommandError::Argument)?;
                 let rules = rules::to_send(&command)?;
                 #[cfg(feature = "terraform")]
                 Box::pin(root::prepare(&command)).await?;

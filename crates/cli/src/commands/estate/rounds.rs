@@ -6,7 +6,7 @@ use super::{IS_ASKING, documents};
 use crate::args::{self, Consumer};
 use crate::commands::apply_report::{ApplyReport, Outcome, PlannedStacks};
 use crate::commands::forma::selection::{drift_error, force_flags};
-use crate::commands::refusals;
+use crate::commands::{confirmation, refusals};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::activity::{self, Phase};
@@ -235,7 +235,7 @@ impl Job<'_> {
         } else if self.request.yes {
             return Ok(true);
         }
-        prompt::require_terminal(verb)?;
+        confirmation::require_terminal(verb)?;
         if self.is_machine() {
             plan::print_summary(&planned.plan);
         }
