@@ -4,6 +4,7 @@ use crate::estate::{DECLARE_ORDER, Estate, Writer};
 use crate::runner::{Runner, has_objects};
 use crate::{Failure, failure};
 use formwork_core_model::ErrorCode;
+use formwork_hcl::state_reads;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,10 +22,10 @@ impl Runner<'_> {
         }
         for at in (0..estate.roots.len()).filter(|at| !selected.contains(at)) {
             let read = &estate.graph.upstream(at) & selected;
-            let is_unknown = !estate.unlinked(at, Writer::Unknown).is_empty();
-            if read.is_empty() && !is_unknown
-                || !estate.is_imported(at) && !has_objects(&self.state(&self.open(at)?).await?)
-            {
+            let may_read = !read.is_empty()
+                || !estate.unlinked(at, Writer::Unknown).is_empty()
+                || self.reads_in_remote_module(at, selected).await?;
+            if !may_read || !estate.is_imported(at) && !has_objects(&self.state(&self.open(at)?).await?) {
                 continue;
             }
             let reason = if read.is_empty() {
@@ -41,6 +42,27 @@ impl Runner<'_> {
             ));
         }
         Ok(())
+    }
+
+    /// Whether a remote module of a root may read one of some others. It downloads the modules, and opens no backend.
+    async fn reads_in_remote_module(&self, at: usize, others: &BTreeSet<usize>) -> Result<bool, Failure> {
+        let root = &self.estate.roots[at];
+        if !root.has_remote_modules || self.estate.after.contains_key(&at) {
+            return Ok(false);
+        }
+        let workspace = self.open(at)?;
+        let arguments =
+            [vec!["get".to_owned(), "-no-color".to_owned()], workspace.early_variables()?].concat();
+        let report = workspace.run(&arguments, |_| {}).await?;
+        if report.code != Some(0) {
+            return Err(report.failure("search for readers in the modules of", root, &root.credentials()));
+        }
+        let reads = state_reads(&workspace.modules(self.program.dialect), &root.inputs, root.workspace());
+        Ok(reads.iter().any(|read| match self.estate.writer(at, read) {
+            Writer::Root(writer) => others.contains(&writer),
+            Writer::Unknown => true,
+            Writer::Outside => false,
+        }))
     }
 }
 

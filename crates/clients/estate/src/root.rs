@@ -40,8 +40,10 @@ pub(crate) struct Root {
     pub(crate) reads: Vec<StateRead>,
     /// Whether it calls a remote module without naming one version.
     pub(crate) has_floating_modules: bool,
+    /// Whether it calls any remote module.
+    pub(crate) has_remote_modules: bool,
     /// The values of its variables, as far as they are constants.
-    inputs: Inputs,
+    pub(crate) inputs: Inputs,
 }
 
 /// The type of a backend and a place in it, which are equal for all spellings of one state.
@@ -69,6 +71,7 @@ impl Root {
             backend: None,
             reads: Vec::new(),
             has_floating_modules: false,
+            has_remote_modules: false,
             lacks_backend_file: false,
             inputs: Inputs::new(),
             name,
@@ -122,6 +125,7 @@ impl Root {
             for call in calls.map_err(in_module(&self.shown(&module.path)))? {
                 let path = Path::new(&module.path).join(&call.source).display().to_string();
                 self.has_floating_modules |= is_floating(&call);
+                self.has_remote_modules |= !call.source.starts_with('.');
                 if !call.source.starts_with('.') && call.source.replace('_', "-").contains("remote-state") {
                     let address = format!("module.{}", call.name);
                     self.reads.push(StateRead { address, backend: None, config: None, outputs: None });

@@ -237,8 +237,8 @@ impl<'a> Workspace<'a> {
             command.env("TF_CLI_CONFIG_FILE", self.data.join(PROVIDERS));
         }
         command.envs(is_quick.then_some(("GOGC", "400")));
-        // Only in this process's group can `init` ask for the passphrase of a module's repository.
-        if !is("init") {
+        // Only in this process's group can `init` and `get` ask for the passphrase of a module's repository.
+        if !is("init") && !is("get") {
             // In its own group it gets each signal once. A second would end it without its state.
             command.process_group(0);
         }

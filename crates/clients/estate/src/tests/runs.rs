@@ -188,6 +188,14 @@ async fn a_destroy_leaves_what_other_roots_need() {
             .starts_with("`app` has resources, and reads `db`")
     );
 
+    // The same read, in a remote module.
+    site.repository.commit();
+    let source = format!("git::file://{}//modules/db", site.repository.path("").display());
+    site.repository.edit("app/main.tf", "../modules/db", &source);
+    let estate = site.repository.estate_in("db", &Settings::default()).unwrap();
+    let error = site.runner(&estate, Purpose::Destroy).check_readers(&only_db).await.unwrap_err();
+    assert!(error.message.starts_with("`app` has resources, and may read"), "{error:?}");
+
     site.repository.write("other/main.tf", "terraform {\n  backend \"s3\" { bucket = \"states\" }\n}");
     let bucket = serde_json::json!({ "type": "aws_s3_bucket", "change": { "before": { "id": "states" } } });
     let error =
