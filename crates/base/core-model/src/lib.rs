@@ -78,8 +78,9 @@ pub use formula::Formula;
 pub use group::{InnerAction as ObjectAction, ObjectChange};
 pub use hints::{
     ConflictHint, ContentAttribute, ContentHint, ContentNames, CoverageHint, DefaultHint, DependentFate,
-    DependentHint, DiscoveryHints, ExtractFact, ExtractHint, HostCase, HostSetting, HostSettingKind, HostUse,
-    InlineParts, PartForm, PartHint, PluginHints, SqlFact, StatedLink, link_of_parent, link_of_part,
+    DependentHint, DiscoveryHints, ExtractFact, ExtractHint, HidingSetting, HostCase, HostSetting,
+    HostSettingKind, HostUse, InlineParts, PartForm, PartHint, PluginHints, SqlFact, StatedLink,
+    link_of_parent, link_of_part,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use identity::{Comparison, Evidence, Place, Sameness, Setting, TargetAddress, usual_spelling};

@@ -246,10 +246,15 @@ pub(super) async fn note_unknown(session: &Session, name: &str, project: Option<
 
 /// Prints a note if no target has this name. A failed request prints nothing.
 pub(super) async fn note_unknown_target(session: &Session, name: &str, project: Option<&str>) {
-    if let Ok(Some(targets)) = list_if_permitted::<Vec<FormaTarget>>(session, "/targets", project, &[]).await
-    {
-        note("target", name, &targets.into_iter().map(|target| target.label).collect::<Vec<_>>());
+    if let Some(labels) = target_labels(session, project).await {
+        note("target", name, &labels);
     }
+}
+
+/// The labels of the applied targets; `None` if the request fails.
+pub(super) async fn target_labels(session: &Session, project: Option<&str>) -> Option<Vec<String>> {
+    let targets: Vec<FormaTarget> = list_if_permitted(session, "/targets", project, &[]).await.ok()??;
+    Some(targets.into_iter().map(|target| target.label).collect())
 }
 
 /// Prints a note, with the nearest known name, if `name` is not among `known`.

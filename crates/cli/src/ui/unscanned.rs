@@ -32,15 +32,21 @@ fn gaps(target: &ScannedTarget) -> Option<String> {
             target.unsupported.iter().map(|objects| counted(objects.count, &objects.kind)).collect();
         gaps.push(format!("saw but cannot manage {}", kinds.join(", ")));
     }
-    for (reason, types) in [
-        ("cannot scan", &target.unlistable),
-        ("the plugin's settings exclude", &target.excluded),
-        ("pass `--type` to scan", &target.on_request),
-    ] {
+    gaps.extend(target.hidden.iter().map(|(name, setting)| format!("`{setting}` hides {name}")));
+    for (reason, types) in
+        [("cannot scan", &target.unlistable), ("the plugin's settings exclude", &target.excluded)]
+    {
         if types.len() > MAX_NAMED {
             gaps.push(format!("{reason} {} types", types.len()));
         } else if !types.is_empty() {
             gaps.push(format!("{reason} {}", types.join(", ")));
+        }
+    }
+    match target.on_request.split_at(target.on_request.len().min(MAX_NAMED)) {
+        ([], _) => {}
+        (named, []) => gaps.push(format!("pass `--type` to scan {}", named.join(", "))),
+        (named, rest) => {
+            gaps.push(format!("pass `--type` to scan {} and {} more", named.join(", "), rest.len()));
         }
     }
     if gaps.is_empty() {
@@ -63,12 +69,13 @@ mod tests {
     fn the_gaps_of_a_target_take_one_line() {
         let target = json!({
             "target": "db", "scanned": ["A"], "unlistable": ["B", "C", "D", "E", "F"], "excluded": [], "on_request": ["G"],
+            "hidden": { "B": "skip" },
             "unsupported": [{ "kind": "view", "count": 8, "names": [] }], "defaults": 2,
         });
         let scanned: ScannedTargets =
             serde_json::from_value(json!({ "targets": [target] })).expect("a report");
         insta::assert_snapshot!(notes(&scanned).join("\n"), @r"
-        scanned 1 type on `db`; saw but cannot manage 8 views; cannot scan 5 types; pass `--type` to scan G. `--json` has the lists
+        scanned 1 type on `db`; saw but cannot manage 8 views; `skip` hides B; cannot scan 5 types; pass `--type` to scan G. `--json` has the lists
         `extract` leaves out 2 default objects of the cloud, unless its query has `default:true`
         ");
     }

@@ -3,6 +3,7 @@
 
 use crate::activity::Activity;
 use crate::discovery_coverage::{TargetCoverage, check_patterns, keep_default_marks, selected};
+use crate::discovery_inline::Wholes;
 use crate::health::HealthMonitor;
 use formwork_access::actors::system_principal;
 use formwork_access::projects::project_ids;
@@ -13,8 +14,8 @@ use formwork_commands::records::unmanaged::{UnmanagedDoc, records};
 use formwork_commands::records::unmanaged_content::withhold_content;
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
-    ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, TargetName, Timestamp,
-    TypeName, is_target_stack, target_stack,
+    ErrorCode, Failure, Generation, Json, NativeId, ProjectId, Row, RowId, Sameness, Stored, TargetName,
+    Timestamp, TypeName, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_deploy::locate::scopes::{Location, Scopes};
@@ -264,6 +265,20 @@ impl Discovery {
         // The request has chosen the provider's version, and with it the types.
         let types = selected(self.services.catalog.types_at(target), patterns);
         request.types.clone_from(&types.listed);
+        let hints = self.services.catalog.hints();
+        let may_omit = |name: &TypeName| hints.discovery().omit_unreadable.contains(name);
+        // Once a target leads elsewhere, a read of its earlier objects would fail, or find them in their own region.
+        let mut place = None;
+        if types.listed.iter().any(may_omit) {
+            let scope =
+                self.pipeline.locator.scope(project, &target.clone().into()).await.unwrap_or_default();
+            place = Some(format!("{} {}", target.generation.0, scope.as_str()));
+            let expected = earlier.iter().filter(|doc| doc.found_in == place);
+            request.expected = expected.map(|doc| (doc.type_name.clone(), doc.native_id.clone())).collect();
+        }
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, caller);
+        // What this run has found through another region is not read again.
+        request.managed.extend(self.found_in_other_regions(project, target, &all.found, &mut scopes).await?);
         let discoveries = self.pipeline.observer.discover(caller, request).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.services.reader.row(&target.id).await?;
@@ -277,6 +292,8 @@ impl Discovery {
         let mut complete: BTreeSet<TypeName> = types.listed.iter().cloned().collect();
         complete.retain(|name| !discoveries.unlistable.contains(name));
         let mut coverage = TargetCoverage::new(target.label.as_str(), types, &discoveries);
+        // A note names only the first few, and users look for their secrets' types.
+        coverage.types.on_request.sort_by_key(|name| !hints.stores_secrets(name));
         // Such a type has no objects of its own: its effects on those that it covers are found singly.
         if !coverage.types.listed.is_empty() {
             coverage.types.unlistable.retain(|name| self.services.catalog.hints().coverage(name).is_empty());
@@ -286,11 +303,18 @@ impl Discovery {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();
-        let mut scopes = Scopes::of_request(&self.pipeline.locator, caller);
         let nested = self.nested_roots(target).await?;
+        let has_parts =
+            discoveries.found.iter().any(|found| hints.as_inline_part(&found.type_name).is_some());
+        let rows = if has_parts { self.pipeline.locator.rows_of(project).await? } else { Vec::new() };
+        let wholes = Wholes::new(&rows, hints);
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::from_discovered(target, found))
         {
-            let contents = self.services.catalog.hints().contents(&doc.type_name);
+            if wholes.declare(&doc, project, &mut scopes).await? {
+                continue;
+            }
+            doc.found_in = place.clone().filter(|_| may_omit(&doc.type_name));
+            let contents = hints.contents(&doc.type_name);
             withhold_content(&mut doc, contents, &self.services.key);
             if nested.is_in_inner(&doc) || !doc.is_unmanaged(project, &mut scopes).await? {
                 continue;
@@ -303,7 +327,9 @@ impl Discovery {
                 docs.push(doc);
             }
         }
-        self.drop_found_in_other_regions(project, target, &mut docs, &mut scopes).await?;
+        let own: Vec<_> = docs.iter().map(FoundResource::from_record).collect();
+        let known = self.found_in_other_regions(project, target, &own, &mut scopes).await?;
+        docs.retain(|doc| !known.contains(&(doc.type_name.clone(), doc.native_id.clone())));
         // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
         keep_default_marks(&mut docs, &earlier);
@@ -314,20 +340,22 @@ impl Discovery {
         self.store_found(project, target, complete, &docs).await
     }
 
-    /// Takes out the objects of global types that are on record for another target of the same account.
-    async fn drop_found_in_other_regions(
+    /// Those of some objects at a target that have a global type, and are on record for another target of the same account.
+    async fn found_in_other_regions(
         &self,
         project: &ProjectId,
         target: &Row,
-        docs: &mut Vec<UnmanagedDoc>,
+        objects: &[FoundResource],
         scopes: &mut Scopes<'_>,
-    ) -> Result<(), ControlError> {
+    ) -> Result<BTreeSet<(TypeName, NativeId)>, ControlError> {
         let global =
-            docs.iter().filter(|doc| self.services.catalog.hints().is_global(doc.type_name.as_str()));
-        let global: BTreeMap<_, _> = global.map(|doc| ((&doc.type_name, &doc.native_id), doc)).collect();
+            objects.iter().filter(|found| self.services.catalog.hints().is_global(found.type_name.as_str()));
+        let global: BTreeMap<_, _> =
+            global.map(|found| ((&found.type_name, &found.native_id), found)).collect();
         if global.is_empty() {
-            return Ok(());
+            return Ok(BTreeSet::new());
         }
+        let name = TargetName::from(target.label.as_str());
         let mut others = self.services.reader.rows(&target.stack).await?;
         others.retain(|other| {
             other.id != target.id && other.as_target().is_discoverable() && !other.is_reaped()
@@ -336,16 +364,17 @@ impl Discovery {
         for other in &others {
             for theirs in self.earlier_docs(project, other).await? {
                 let Some(own) = global.get(&(&theirs.type_name, &theirs.native_id)) else { continue };
-                let objects = [own, &theirs].map(|doc| {
-                    (Location { project, stack: &target.stack, target: &doc.target }, Some(&doc.properties))
-                });
-                if scopes.compare(objects, &own.type_name, true).await?.proven() == Sameness::Same {
+                let own = Stored::Plain(own.properties.clone());
+                let objects =
+                    [(&name, &own), (&theirs.target, &theirs.properties)].map(|(name, properties)| {
+                        (Location { project, stack: &target.stack, target: name }, Some(properties))
+                    });
+                if scopes.compare(objects, &theirs.type_name, true).await?.proven() == Sameness::Same {
                     known.insert((theirs.type_name, theirs.native_id));
                 }
             }
         }
-        docs.retain(|doc| !known.contains(&(doc.type_name.clone(), doc.native_id.clone())));
-        Ok(())
+        Ok(known)
     }
 
     /// The results of a target's earlier scans, without the damaged records, which this scan replaces.
@@ -424,6 +453,7 @@ impl Discovery {
             catalog: self.services.catalog.clone(),
             managed,
             labels,
+            expected: BTreeSet::new(),
             secret_paths,
         })
     }

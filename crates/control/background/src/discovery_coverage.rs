@@ -22,6 +22,8 @@ pub struct TargetCoverage {
     pub types: TargetTypes,
     /// The types that the discovery filters exclude.
     pub excluded: Vec<TypeName>,
+    /// The types that a setting of the target hides, each with its name.
+    pub hidden: BTreeMap<TypeName, String>,
     /// The objects that the plugin saw and cannot manage.
     pub unsupported: Vec<Unsupported>,
     /// How many of the found objects the cloud has created by itself.
@@ -36,6 +38,7 @@ impl TargetCoverage {
             target: target.to_owned(),
             types,
             excluded: scan.excluded.clone(),
+            hidden: scan.hidden.clone(),
             unsupported: scan.unsupported.clone(),
             defaults: 0,
         }
@@ -119,6 +122,7 @@ mod tests {
             properties: formwork_core_model::Stored::Plain(serde_json::json!({ "gateway_id": gateway })),
             withheld: BTreeMap::new(),
             is_default,
+            found_in: None,
         };
         let mut docs = [route("igw-1", false), route("igw-2", false)];
         keep_default_marks(&mut docs, &[route("igw-1", true)]);

@@ -8,6 +8,7 @@
 mod activity;
 pub mod discovery;
 pub mod discovery_coverage;
+mod discovery_inline;
 pub mod health;
 pub mod instance;
 pub mod job_leases;

@@ -3,6 +3,7 @@
 #![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// The member that the result of a discovery has gained. It is sent in the same object.
@@ -28,6 +29,9 @@ pub struct ScannedTarget {
     pub excluded: Vec<String>,
     /// The types that are scanned only if a request names them.
     pub on_request: Vec<String>,
+    /// The types that a setting of the target hides, each with its name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub hidden: BTreeMap<String, String>,
     /// The objects that the plugin saw and cannot manage.
     pub unsupported: Vec<UnsupportedObjects>,
     /// How many of the found objects the cloud has created by itself.

@@ -1,7 +1,7 @@
 //! Lists the native ids of a type for discovery, a page at a time.
 //!
 //! A provider streams the whole list at once, so the bridge does the paging. A listed identity can be spelled differently
-//! from the one that a read gives, so each is read once before it is reported.
+//! from the one that a read gives. The host reads the objects, and takes the read's id.
 
 use super::Bridge;
 use crate::calls::ProviderSession;
@@ -9,19 +9,18 @@ use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::object::{ImportKey, identity_id};
 use crate::provider::pool::Key;
-use crate::type_facts::FACTS;
+use crate::type_facts::{FACTS, ListingDataSource};
 use crate::value::Value;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, TypeName};
 use formwork_plugin::{DataRequest, ListRequest, ListResult};
-use futures_util::future::join_all;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 500;
 
-/// The last listing of each target, type and parent: the ids, each with its spelling in a read once that is known.
+/// The last listing of each target, type and parent.
 #[derive(Default)]
 pub(super) struct Listings(Mutex<HashMap<ListingKey, Listing>>);
 
@@ -29,7 +28,11 @@ type ListingKey = (Key, TypeName, Arguments);
 
 type Arguments = BTreeMap<String, String>;
 
-type Listing = BTreeMap<NativeId, Option<NativeId>>;
+struct Listing {
+    ids: BTreeSet<NativeId>,
+    /// The reason why it ended early. It takes the place of the page after the last id.
+    failure: Option<Failure>,
+}
 
 impl Bridge {
     /// One page of a type's native ids. The page token is the last listed id of the previous page, so paging survives a
@@ -46,20 +49,15 @@ impl Bridge {
         let given = given_arguments(request);
         let key = (self.target(&request.target_config)?.key, request.resource_type.clone(), given);
         let listings = &self.0.listings.0;
-        // Ask the provider for the first page, or after a restart. Spellings that are known already are kept.
+        // Ask the provider for the first page, or after a restart.
         if request.page_token.is_none() || !listings.lock().contains_key(&key) {
-            let lists = self.list_arguments(&session.kind.name, request).await?;
-            let mut identities: Vec<Value> = Vec::new();
-            for arguments in &lists {
-                identities.extend(session.list(arguments).await?);
-            }
+            let mut identities = Vec::new();
+            let failure = self.list_identities(&mut session, request, &mut identities).await.err();
             for identity in &mut identities {
                 respell_domains(&session.kind.name, identity);
             }
             let ids = identities.iter().filter_map(|identity| identity_id(&session.kind.schema, identity));
-            let mut listings = listings.lock();
-            let mut earlier = listings.remove(&key).unwrap_or_default();
-            listings.insert(key.clone(), ids.map(|id| (id.clone(), earlier.remove(&id).flatten())).collect());
+            listings.lock().insert(key.clone(), Listing { ids: ids.collect(), failure });
         }
         let size = match request.page_size as usize {
             0 => DEFAULT_PAGE_SIZE,
@@ -67,25 +65,56 @@ impl Bridge {
         };
         let start =
             request.page_token.as_deref().map(NativeId::from).map_or(Bound::Unbounded, Bound::Excluded);
-        // One entry more than the page's size shows whether there is a next page.
-        let mut page: Vec<(NativeId, Option<NativeId>)> = {
-            let listings = listings.lock();
-            let later = listings
-                .get(&key)
-                .map_or_default(|listing| listing.range::<NativeId, _>((start, Bound::Unbounded)));
-            later.take(size + 1).map(|(id, spelled)| (id.clone(), spelled.clone())).collect()
-        };
-        let next = (page.len() > size).then(|| page[size - 1].0.to_string());
-        page.truncate(size);
-        let spelled = join_all(page.iter().map(|(id, known)| async {
-            if known.is_some() { known.clone() } else { as_read(session.clone(), id).await }
-        }))
-        .await;
-        if let Some(listing) = listings.lock().get_mut(&key) {
-            listing.extend(page.iter().map(|(id, _)| id.clone()).zip(spelled.iter().cloned()));
+        let listings = listings.lock();
+        let Listing { ids, failure } = &listings[&key];
+        let mut later = ids.range::<NativeId, _>((start, Bound::Unbounded));
+        let page: Vec<NativeId> = later.by_ref().take(size).cloned().collect();
+        if let Some(failure) = failure
+            && page.is_empty()
+        {
+            return Err(failure.clone());
         }
-        let ids = page.into_iter().zip(spelled).map(|((listed, _), spelled)| spelled.unwrap_or(listed));
-        Ok(ListResult::page(ids.collect(), next))
+        let has_more = later.next().is_some() || failure.is_some();
+        let next = page.last().filter(|_| has_more).map(NativeId::to_string);
+        Ok(ListResult::page(page, next))
+    }
+
+    /// Adds the identities of the objects that a request stands for. Those before a failure are kept.
+    async fn list_identities(
+        &self,
+        session: &mut ProviderSession,
+        request: &ListRequest,
+        identities: &mut Vec<Value>,
+    ) -> Result<(), Failure> {
+        if let Some(fact) = FACTS.listed_by_data_source.for_type(&session.kind.name) {
+            let arguments = serde_json::json!(given_arguments(request));
+            let elements =
+                self.read_elements(&fact.data_source, &fact.attribute, request, &arguments).await?;
+            identities.extend(identities_of(session, fact, &elements, arguments).await?);
+            return Ok(());
+        }
+        for arguments in self.list_arguments(&session.kind.name, request).await? {
+            session.list(&arguments, identities).await?;
+        }
+        Ok(())
+    }
+
+    /// The elements of a data source's attribute, at the target of a request.
+    async fn read_elements(
+        &self,
+        data_source: &str,
+        attribute: &str,
+        request: &ListRequest,
+        arguments: &Json,
+    ) -> Result<Vec<Json>, Failure> {
+        let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, data_source) else {
+            return Err(Failure::rejected(format!("the provider has no data source `{data_source}`")));
+        };
+        let arguments = Secret::new(arguments.clone());
+        let read =
+            DataRequest::new(entry.names.type_name.as_str().into(), request.target_config.clone(), arguments);
+        let result = self.read_data_source(&read).await?;
+        Ok(result.properties.expose()[attribute].as_array().cloned().unwrap_or_default())
     }
 
     /// The arguments of each list that a request stands for. There are several if no parent supplies a required one.
@@ -99,15 +128,9 @@ impl Bridge {
         };
         let mut values = fact.values.clone();
         if let Some((data_source, attribute)) = &fact.from {
-            let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, data_source) else {
-                return Err(Failure::rejected(format!("the provider has no data source `{data_source}`")));
-            };
-            let none = Secret::new(serde_json::json!({}));
-            let read =
-                DataRequest::new(entry.names.type_name.as_str().into(), request.target_config.clone(), none);
-            let result = self.read_data_source(&read).await?;
-            let items = result.properties.expose()[attribute].as_array();
-            values.extend(items.into_iter().flatten().filter_map(Json::as_str).map(str::to_owned));
+            let elements =
+                self.read_elements(data_source, attribute, request, &serde_json::json!({})).await?;
+            values.extend(elements.iter().filter_map(Json::as_str).map(str::to_owned));
         }
         Ok(values.into_iter().map(|value| Arguments::from([(fact.argument.clone(), value)])).collect())
     }
@@ -133,11 +156,30 @@ fn given_arguments(request: &ListRequest) -> Arguments {
         .collect()
 }
 
-/// The native id that a read of a listed object gives; `None` if it cannot be read now.
-async fn as_read(mut session: ProviderSession, listed: &NativeId) -> Option<NativeId> {
-    let key = ImportKey::from_native_id(&session.kind.schema, listed.as_str());
-    let object = session.import(key).await.ok()??;
-    identity_id(&session.kind.schema, &object.identity)
+/// The identities of the objects that a data source has listed for these arguments. A read of the first supplies the members that
+/// all share, such as the account. Without those, a managed object would be recognised only by reading it.
+async fn identities_of(
+    session: &mut ProviderSession,
+    fact: &ListingDataSource,
+    elements: &[Json],
+    mut first: Json,
+) -> Result<Vec<Value>, Failure> {
+    let Some(element) = elements.first() else { return Ok(Vec::new()) };
+    for name in &fact.members {
+        first[name] = element[name].clone();
+    }
+    let found = session.import(ImportKey::Identity(first)).await?;
+    let Some(Value::Map(shared)) = found.map(|object| object.identity) else {
+        return Err(Failure::rejected("the list has changed while it was read: try again"));
+    };
+    let identity = |element: &Json| {
+        let own = fact
+            .members
+            .iter()
+            .map(|name| (name.clone(), element[name].as_str().map_or_default(Value::text)));
+        Value::Map(shared.clone().into_iter().chain(own).collect())
+    };
+    Ok(elements.iter().map(identity).collect())
 }
 
 #[cfg(test)]

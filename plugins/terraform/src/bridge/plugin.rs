@@ -147,7 +147,7 @@ impl ResourcePlugin for Bridge {
         let found = self.caller(context).scope(self.read_object(&request, private.as_ref())).await;
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
         Ok(match found {
-            Ok(Some((properties, private))) => {
+            Ok(Some((native_id, properties, private))) => {
                 WithPrivate::new(ReadResult::present(resource_type, native_id, properties), Some(private))
             }
             Ok(None) => ReadResult::absent(resource_type, native_id).into(),

@@ -7,21 +7,22 @@ use super::read_back::as_written;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files;
-use crate::object::{Object, StoredObject};
+use crate::object::{Object, StoredObject, identity_id};
 use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
 use crate::value::properties::{View, render};
 use formwork_core_model::reserved::{REMAINS, UNWATCHED};
-use formwork_model::{Json, OMITTED_SECRETS, Secret};
+use formwork_model::{Json, NativeId, OMITTED_SECRETS, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
 
 impl Bridge {
-    /// An object's properties and private bytes; `None` if it is gone.
+    /// An object's native id, properties and private bytes; `None` if it is gone. Without private bytes, the request's id may
+    /// come from a list, and is respelled as a create would give it.
     pub(super) async fn read_object(
         &self,
         request: &ReadRequest,
         private: Option<&Private>,
-    ) -> Result<Option<(Json, Private)>, Failure> {
+    ) -> Result<Option<(NativeId, Json, Private)>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         if let (Some(private), Some(prior)) = (private, &request.prior_properties)
             && prior[REMAINS] == true
@@ -30,7 +31,7 @@ impl Bridge {
             let directory = self.directory(&target);
             let remains =
                 local_files::remains(&session.kind.name, &StoredObject::parse(private)?, &directory, prior);
-            return Ok(remains.map(|remains| (remains, private.clone())));
+            return Ok(remains.map(|remains| (request.native_id.clone(), remains, private.clone())));
         }
         let mut known: Vec<String> = Vec::new();
         let (earlier, fresh) = if let Some(private) = private {
@@ -79,7 +80,13 @@ impl Bridge {
             }
             properties
         };
-        Ok(Some((with_takeover(session.with_address(properties), &fresh), session.private(&fresh))))
+        let respelled = identity_id(&session.kind.schema, &fresh.identity).filter(|_| private.is_none());
+        let native_id = respelled.unwrap_or_else(|| request.native_id.clone());
+        Ok(Some((
+            native_id,
+            with_takeover(session.with_address(properties), &fresh),
+            session.private(&fresh),
+        )))
     }
 
     /// Whether an object is a file whose relative path starts in another directory than that of the target.

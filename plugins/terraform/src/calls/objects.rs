@@ -217,12 +217,16 @@ impl ProviderSession {
         })
     }
 
-    /// The identities of the objects that a list with these arguments has. Providers ignore the limit or stop at it, so
-    /// it is one more than is accepted.
-    pub(crate) async fn list(&mut self, arguments: &BTreeMap<String, String>) -> Result<Vec<Value>, Failure> {
-        let Some(block) = &self.kind.schema.list else { return Ok(Vec::new()) };
+    /// Adds the identities of the objects that a list with these arguments has, up to its first error. Providers ignore the
+    /// limit or stop at it, so by default it is one more than is accepted.
+    pub(crate) async fn list(
+        &mut self,
+        arguments: &BTreeMap<String, String>,
+        identities: &mut Vec<Value>,
+    ) -> Result<(), Failure> {
+        let Some(block) = &self.kind.schema.list else { return Ok(()) };
         if arguments.is_empty() && !self.kind.schema.is_discoverable() {
-            return Ok(Vec::new());
+            return Ok(());
         }
         let mut config = Value::empty_block(block);
         if let Value::Map(members) = &mut config {
@@ -235,16 +239,21 @@ impl ProviderSession {
         let request = ListRequest {
             type_name: self.kind.name.clone(),
             config: Some(encode(&config, &block.value_type())),
-            limit: i64::from(MAX_LISTED) + 1,
+            limit: FACTS
+                .list_limits
+                .for_type(&self.kind.name)
+                .map_or(MAX_LISTED + 1, |limit| limit.most)
+                .into(),
         };
-        let events = self.process.collect(Method::List, request, MAX_LISTED as usize, self.limit).await;
-        let events: Vec<ListEvent> = events.map_err(|error| self.answers().broken(&error))?;
-        let mut identities = Vec::new();
+        let mut events: Vec<ListEvent> = Vec::new();
+        let ended =
+            self.process.collect(Method::List, request, MAX_LISTED as usize, self.limit, &mut events).await;
+        let earlier = identities.len();
         for event in events {
             let checked = self.answers().check(&event.diagnostics);
             // Some lists fail for a parent without children, such as a function that has no permission.
             if let Err(failure) = &checked
-                && identities.is_empty()
+                && identities.len() == earlier
                 && !arguments.is_empty()
                 && FACTS.says_missing(&self.kind.name, &failure.to_string())
             {
@@ -253,7 +262,7 @@ impl ProviderSession {
             checked?;
             identities.push(self.receive_identity(Method::List, event.identity.as_ref(), &Value::Null)?);
         }
-        Ok(identities)
+        ended.map_err(|error| self.answers().broken(&error))
     }
 
     /// Has the provider read a data source, and returns its values.

@@ -184,21 +184,21 @@ impl Process {
         self.run_call(method, limit, self.connection.unary(&method.path(self.protocol), request)).await
     }
 
-    /// Makes a call that answers with a stream, and collects at most `most` messages.
+    /// Makes a call that answers with a stream, and collects at most `most` messages. Those before an error are kept.
     pub(crate) async fn collect<Q, A>(
         &self,
         method: Method,
         request: Q,
         most: usize,
         limit: Duration,
-    ) -> Result<Vec<A>, ProviderError>
+        messages: &mut Vec<A>,
+    ) -> Result<(), ProviderError>
     where
         Q: Message + 'static,
         A: Message + Default + 'static,
     {
         let collecting = async {
             let mut stream = self.connection.stream::<Q, A>(&method.path(self.protocol), request).await?;
-            let mut messages = Vec::new();
             let mut bytes = 0;
             while let Some(message) = stream.message().await? {
                 bytes += message.encoded_len();
@@ -207,7 +207,7 @@ impl Process {
                 }
                 messages.push(message);
             }
-            Ok(messages)
+            Ok(())
         };
         self.run_call(method, Some(limit), collecting).await
     }

@@ -1,6 +1,6 @@
 //! The facts for discovery, and their translation into hints. Their types have no wildcards, except in `labels`.
 
-use super::FACTS;
+use super::{FACTS, Section};
 use crate::naming::resource_type_name;
 use formwork_core_model::{DiscoveryHints, ListParameter, PartHint, TypeName};
 use serde::Deserialize;
@@ -28,6 +28,42 @@ pub(crate) struct ListArgument {
     pub(crate) from: Option<(String, String)>,
 }
 
+/// A data source that takes the arguments of a type's list.
+#[derive(Deserialize)]
+pub(crate) struct ListingDataSource {
+    pub(crate) data_source: String,
+    /// Its attribute with an element for each object.
+    pub(crate) attribute: String,
+    /// The members of an identity that each element has.
+    pub(crate) members: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct ListLimit {
+    pub(crate) most: u32,
+}
+
+#[derive(Deserialize)]
+pub(super) struct AccountLimit {
+    per_second: u64,
+    /// The requests of one read.
+    requests: u64,
+}
+
+#[derive(Deserialize)]
+pub(super) struct InlineKeys {
+    keys: BTreeMap<String, Vec<String>>,
+}
+
+impl<T> Section<T> {
+    /// Formwork's name of each type that starts with `prefix`, with a value made from its fact.
+    fn by_type<V>(&self, prefix: &str, namespace: &str, value: fn(&T) -> V) -> Vec<(TypeName, V)> {
+        let facts = self.entries().flat_map(|entry| entry.types.iter().map(|name| (name, &entry.fact)));
+        let own = facts.filter(|(name, _)| name.starts_with(prefix));
+        own.map(|(name, fact)| (TypeName::new(resource_type_name(namespace, name)), value(fact))).collect()
+    }
+}
+
 /// Adds the facts about the types that start with `prefix`.
 pub(super) fn add(hints: &mut DiscoveryHints, prefix: &str, namespace: &str) {
     let is_own = |provider_type: &&str| provider_type.starts_with(prefix);
@@ -50,10 +86,14 @@ pub(super) fn add(hints: &mut DiscoveryHints, prefix: &str, namespace: &str) {
     }
     hints.also_listed.extend(FACTS.list_arguments.types().filter(is_own).map(name_of));
     hints.on_request.extend(FACTS.scanned_on_request.types().filter(is_own).map(name_of));
-    for entry in FACTS.default_objects.entries() {
-        for provider_type in entry.types.iter().filter(is_own) {
-            hints.defaults.entry(name_of(provider_type)).or_default().push(entry.fact.clone());
-        }
+    hints.omit_unreadable.extend(FACTS.lists_without_unreadable.types().filter(is_own).map(name_of));
+    hints.list_limits.extend(FACTS.list_limits.by_type(prefix, namespace, |limit| limit.most as usize));
+    let read_millis = |limit: &AccountLimit| limit.requests * 1000 / limit.per_second;
+    hints.read_millis.extend(FACTS.account_limits.by_type(prefix, namespace, read_millis));
+    hints.hidden_by.extend(FACTS.hiding_settings.by_type(prefix, namespace, Clone::clone));
+    hints.inline_keys.extend(FACTS.inline_keys.by_type(prefix, namespace, |fact| fact.keys.clone()));
+    for (type_name, hint) in FACTS.default_objects.by_type(prefix, namespace, Clone::clone) {
+        hints.defaults.entry(type_name).or_default().push(hint);
     }
     if let Some(labels) = FACTS.labels.for_type(prefix) {
         hints.names.insert(namespace.to_owned(), labels.attributes.clone());
@@ -128,6 +168,23 @@ mod tests {
             let route = json!({ "destination_cidr_block": "0.0.0.0/0", "route_table_id": "rtb-1", "gateway_id": gateway });
             assert_eq!(of_routes.iter().any(|hint| hint.joins_defaults(&route, &ids)), expected);
             assert!(!is_default("A::Route::Route", &route, None));
+        }
+    }
+
+    #[test]
+    fn a_role_of_identity_center_is_a_default_with_its_policies() {
+        for (path, expected) in [("/aws-reserved/sso.amazonaws.com/", true), ("/", false)] {
+            let role = json!({ "path": path });
+            assert_eq!(is_default("A::Iam::Role", &role, None), expected);
+            assert_eq!(is_default("A::Iam::RolePolicy", &json!({}), Some(&role)), expected);
+        }
+    }
+
+    #[test]
+    fn a_type_that_is_listed_through_one_on_request_is_on_request_too() {
+        let hints = aws();
+        for (type_name, part) in &hints.parts {
+            assert!(!hints.on_request.contains(&part.parent) || hints.on_request.contains(type_name));
         }
     }
 

@@ -10,6 +10,7 @@ mod extracts;
 mod hints;
 
 pub(crate) use containers::ContainerKind;
+pub(crate) use discovery::ListingDataSource;
 use formwork_core_model::ContentAttribute;
 use formwork_model::Json;
 pub use hints::add_hints;
@@ -31,6 +32,16 @@ pub(crate) struct TypeFacts {
     parents: Section<discovery::Part>,
     /// The required arguments of lists that no parent supplies.
     pub(crate) list_arguments: Section<discovery::ListArgument>,
+    /// The types whose objects are listed with a data source, in place of their own list.
+    pub(crate) listed_by_data_source: Section<ListingDataSource>,
+    /// The lists that take their limit as the size of their only page.
+    pub(crate) list_limits: Section<discovery::ListLimit>,
+    /// The lists that omit an object which they cannot read.
+    lists_without_unreadable: Section,
+    /// The rate limits that all clients of an account share.
+    account_limits: Section<discovery::AccountLimit>,
+    /// The provider's settings with which a list finds nothing.
+    hiding_settings: Section<formwork_core_model::HidingSetting>,
     /// The members of listed identities that spell a domain name as a zone file does.
     pub(crate) listed_domains: Section<Attributes>,
     /// The types that discovery scans only on request.
@@ -55,6 +66,8 @@ pub(crate) struct TypeFacts {
     unseen_data: Section,
     /// The properties that repeat the objects of other types.
     inline_parts: Section<extracts::Parts>,
+    /// The values by which such an object is recognised in a list.
+    inline_keys: Section<discovery::InlineKeys>,
     /// The objects, beside its parent, that an object names by several attributes together.
     compound_links: Section<extracts::CompoundLink>,
     /// The defaults of the options that only a state holds, and that an import leaves unset.

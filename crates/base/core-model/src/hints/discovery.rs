@@ -23,6 +23,26 @@ pub struct DiscoveryHints {
     /// The types beside whose objects a plugin looks for those that it cannot manage. It lists them under the name
     /// [`UNSUPPORTED`](crate::reserved::UNSUPPORTED).
     pub reports_unsupported: BTreeSet<TypeName>,
+    /// The types whose lists stop, without an error, at this many objects. For a part, its parent's objects count.
+    pub list_limits: BTreeMap<TypeName, usize>,
+    /// The types whose lists omit, without an error, an object that cannot be read.
+    pub omit_unreadable: BTreeSet<TypeName>,
+    /// For how many milliseconds one read of a type uses up a rate limit that the whole account shares.
+    pub read_millis: BTreeMap<TypeName, u64>,
+    /// The settings of a target with which a type's list is always empty.
+    pub hidden_by: BTreeMap<TypeName, HidingSetting>,
+    /// For the types of [inline parts](crate::InlineParts): the properties that identify a part, each with JSON pointers to
+    /// the places where an element of the whole's list may have that value.
+    pub inline_keys: BTreeMap<TypeName, BTreeMap<String, Vec<String>>>,
+}
+
+/// A setting of a target that hides a type from discovery.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct HidingSetting {
+    /// Its name in a forma.
+    pub name: String,
+    /// The keys of the plugin's configuration that are then all `true`.
+    pub when: Vec<String>,
 }
 
 impl DiscoveryHints {

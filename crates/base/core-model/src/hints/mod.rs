@@ -13,7 +13,7 @@ mod extract;
 mod host;
 
 pub use content::{ContentAttribute, ContentHint, ContentNames};
-pub use discovery::{DefaultHint, DiscoveryHints, PartHint, link_of_parent, link_of_part};
+pub use discovery::{DefaultHint, DiscoveryHints, HidingSetting, PartHint, link_of_parent, link_of_part};
 pub use extract::{ExtractFact, ExtractHint, InlineParts, PartForm, SqlFact, StatedLink};
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
@@ -49,6 +49,7 @@ pub struct PluginHints {
     loss_consents: BTreeMap<TypeName, String>,
     secret_only_stores: BTreeMap<String, Option<ReplaceOrder>>,
     secret_stores: BTreeSet<TypeName>,
+    shortest_rotations: BTreeMap<TypeName, u64>,
     fully_described: BTreeSet<TypeName>,
     unseen_data: BTreeSet<String>,
     replacing_creates: BTreeSet<TypeName>,
@@ -266,6 +267,16 @@ impl PluginHints {
     /// The best order for the replacement of a [secret-only store](Self::add_secret_only_store), if it is known.
     pub fn secret_only_order(&self, type_name: &str) -> Option<ReplaceOrder> {
         self.secret_only_stores.get(type_name).copied().flatten()
+    }
+
+    /// Records the fewest minutes between two new secrets that the service of a type sustains.
+    pub fn add_shortest_rotation(&mut self, type_name: TypeName, minutes: u64) {
+        self.shortest_rotations.insert(type_name, minutes);
+    }
+
+    /// The types that have a [shortest rotation](Self::add_shortest_rotation), with its minutes.
+    pub fn shortest_rotations(&self) -> &BTreeMap<TypeName, u64> {
+        &self.shortest_rotations
     }
 
     /// Records that the objects of a type store a secret for others to read, and check nothing with it. Unlike a

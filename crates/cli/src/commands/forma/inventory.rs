@@ -1,17 +1,19 @@
 //! `inventory` lists the state, `discover` finds unmanaged objects, and `sync` refreshes the state from live objects.
 
-use crate::args::{Consumer, FormaDiscover, FormaSync, Inventory, InventoryList};
+use crate::args::{Consumer, DEFAULT_FORMA, FormaDiscover, FormaSync, Inventory, InventoryList, VarFiles};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
 use crate::commands::unread::Gaps;
 use crate::commands::{known_project, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{inventory as shown, say, sync as seen};
+use crate::ui::{hint, inventory as shown, notice, say, sync as seen};
 use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
+use formwork_client::lookups::Lookups;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::path::Path;
 
 /// `inventory`: lists the resources, stacks, targets, stack policies or generators that match the query.
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
@@ -126,6 +128,13 @@ async fn formations(
 
 /// `discover`: makes the server list the objects of its targets, and prints the result.
 pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Result<Exit, CommandError> {
+    let unapplied = unapplied_targets(session, arguments).await?;
+    for target in &unapplied {
+        notice::warn(&format!(
+            "cannot scan the target `{target}`, which was never applied. {}",
+            apply_first()
+        ));
+    }
     let request = Discover { project_id: arguments.project_id.clone(), target: arguments.target.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
     let client = session.client().clone().with_timeout(None);
@@ -142,9 +151,38 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     if arguments.output.output_consumer == Consumer::Human {
         crate::ui::unscanned::print(&decode(&found)?);
     }
-    let gaps = Gaps { unread: found["left_out"].as_array().map_or(0, Vec::len) as u64, is_busy: false };
+    let unread = found["left_out"].as_array().map_or(0, Vec::len) + unapplied.len();
+    let gaps = Gaps { unread: unread as u64, is_busy: false };
     gaps.report("discovery");
     Ok(gaps.exit().unwrap_or(Exit::Done))
+}
+
+/// The targets that a discovery should scan and the state lacks. Fails if the state has none at all.
+async fn unapplied_targets(
+    session: &Session,
+    arguments: &FormaDiscover,
+) -> Result<Vec<String>, CommandError> {
+    let Some(applied) = stacks::target_labels(session, arguments.project_id.as_deref()).await else {
+        return Ok(Vec::new());
+    };
+    if applied.is_empty() {
+        let message =
+            format!("there is nothing to scan, because no target has been applied. {}", apply_first());
+        return Err(CommandError::Unavailable(message));
+    }
+    let no_files = VarFiles { paths: Vec::new() };
+    let loaded =
+        super::load_forma(Path::new(DEFAULT_FORMA), &no_files, &[], "eval", "reconcile", &Lookups::default());
+    // A forma that has variables may have been applied with other values, and so with other targets.
+    let forma = loaded.ok().map(|evaluated| evaluated.forma).filter(|forma| forma.properties.is_empty());
+    let wanted = forma.into_iter().flat_map(|forma| forma.targets).filter(|target| {
+        arguments.target.as_deref().map_or(target.discoverable, |name| name == target.label.as_str())
+    });
+    Ok(wanted.map(|target| target.label.to_string()).filter(|label| !applied.contains(label)).collect())
+}
+
+fn apply_first() -> String {
+    format!("Run `{} apply` first", hint::program())
 }
 
 /// Refreshes the stored state from the live resources, and reports drift.

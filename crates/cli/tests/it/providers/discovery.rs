@@ -19,6 +19,19 @@ for app, destination in [('shop', '192.0.2.0/24'), ('blog', '198.51.100.0/24')]:
     ec2.create_tags(Resources=[table], Tags=[dict(Key='app', Value=app), dict(Key='Name', Value=app)])
     ec2.create_route(RouteTableId=table, DestinationCidrBlock=destination, GatewayId=gateway)";
 
+/// [`FORMA`], with further settings and those that keep the provider on the emulator.
+fn forma_at(moto: &Moto, settings: &str) -> String {
+    let url = moto.url();
+    let endpoints =
+        ["ec2", "iam", "kms", "route53", "s3", "ssm", "sts"].map(|name| format!(r#"{name} = "{url}""#));
+    let config = format!(
+        r#""us-east-1"; skipMetadataApiCheck = "true"; httpProxy = "{url}"; httpsProxy = "{url}"
+        s3UsePathStyle = true; endpoints {{ new {{ {} }} }}; {settings}"#,
+        endpoints.join("; ")
+    );
+    FORMA.replace(r#""us-east-1""#, &config)
+}
+
 #[test]
 fn an_application_is_extracted_by_its_tag_with_its_parts_and_without_defaults() {
     let Some(moto) = or_skip(Moto::start()) else { return };
@@ -42,6 +55,22 @@ fn an_application_is_extracted_by_its_tag_with_its_parts_and_without_defaults() 
 }
 
 #[test]
+fn a_key_is_named_after_its_alias_also_if_a_user_has_that_name() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
+    let Some(project) = or_skip(Project::new(binary, &["aws"], &moto.variables())) else { return };
+    let run = |line: &str| project.run(line).unwrap_or_else(|error| panic!("{error}"));
+    let objects = "aws('iam').create_user(UserName='orders')
+aws('kms').create_alias(AliasName='alias/orders', TargetKeyId=aws('kms').create_key()['KeyMetadata']['KeyId'])";
+    moto.python(objects).unwrap();
+    project.declare(&forma_at(&moto, "")).unwrap();
+    run("apply --yes");
+    run("discover --type TFAWS::Iam::User --type TFAWS::Kms::*");
+    let code = run("extract --query managed:false");
+    assert_eq!(code.matches(r#"label = "orders""#).count(), 2, "{code}");
+}
+
+#[test]
 fn only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as_a_secret() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
@@ -53,11 +82,7 @@ fn only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as
 ]:
     aws('ssm').put_parameter(Name=name, Type=kind, Value=value)";
     moto.python(parameters).unwrap();
-    let url = moto.url();
-    let config = format!(
-        r#""us-east-1"; skipMetadataApiCheck = "true"; endpoints {{ new {{ ssm = "{url}"; sts = "{url}"; iam = "{url}" }} }}"#
-    );
-    project.declare(&FORMA.replace(r#""us-east-1""#, &config)).unwrap();
+    project.declare(&forma_at(&moto, "")).unwrap();
     run("apply --yes");
     run("discover --type TFAWS::Ssm::Parameter");
 
@@ -66,4 +91,46 @@ fn only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as
     let code = run("extract --query managed:false");
     assert!(code.contains(r#""good-morning""#) && !code.contains("canary"), "{code}");
     assert_eq!(code.matches("A secret, which is not included").count(), 3, "{code}");
+}
+
+const GROUP: &str = r#"new group.Group {
+    label = "web"; name = "web"
+    ingress { new { protocol = "tcp"; fromPort = 443; toPort = 443; cidrBlocks { "192.0.2.0/24" } } }
+  }
+  new formae.Stack"#;
+
+const BY_HAND: &str = "aws('s3').create_bucket(Bucket='shop-assets')
+aws('ssm').put_parameter(Name='/shop/key', Type='SecureString', Value='canary')
+aws('ec2').authorize_security_group_ingress(GroupName='web', IpProtocol='tcp', FromPort=22, ToPort=22, CidrIp='192.0.2.0/24')
+zone = aws('route53').create_hosted_zone(Name='shop.test', CallerReference='a')['HostedZone']['Id']
+record = dict(Name='www.shop.test', Type='A', TTL=60, ResourceRecords=[dict(Value='192.0.2.1')])
+aws('route53').change_resource_record_sets(HostedZoneId=zone, ChangeBatch=dict(Changes=[dict(Action='CREATE', ResourceRecordSet=record)]))";
+
+#[test]
+fn a_whole_scan_of_a_member_account_succeeds_decrypts_nothing_and_says_what_it_covered() {
+    let Some(moto) = or_skip(Moto::start()) else { return };
+    let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
+    let Some(project) = or_skip(Project::new(binary, &["aws"], &moto.variables())) else { return };
+    let run = |line: &str| project.run(line).unwrap_or_else(|error| panic!("{error}"));
+    let failure = |line: &str| format!("{:#}", project.run(line).unwrap_err());
+    let forma = forma_at(&moto, "skipRequestingAccountId = true; skipCredentialsValidation = true")
+        .replace("forma {", "import \"@tfaws/security/group.pkl\"\nforma {")
+        .replace("new formae.Stack", GROUP);
+    project.declare(&forma).unwrap();
+    assert!(failure("discover").contains("no target has been applied"));
+    run("apply --yes");
+    moto.python(BY_HAND).unwrap();
+
+    let found = run("discover");
+    let notes = ["`skipRequestingAccountId` hides TFAWS::Vpc::Vpc", "TFAWS::Ssm::Parameter"];
+    for expected in ["shop-assets-versioning", "shop.test-www-A", "web-ingress-22"].into_iter().chain(notes) {
+        assert!(found.contains(expected), "{expected}: {found}");
+    }
+    assert!(!found.contains("web-ingress-443"), "{found}");
+    assert_eq!(["decrypted", "invalid"].map(|outcome| moto.count(outcome, "*").unwrap()), [0, 0]);
+    // The zone, its three records, and one of them for the account's id.
+    assert_eq!(moto.count("*", "route53:GetHostedZone").unwrap(), 5);
+
+    project.declare(&forma.replace(r#"label = "aws""#, r#"label = "new""#)).unwrap();
+    assert!(failure("discover --type TFAWS::Iam::User").contains("`new`, which was never applied"));
 }

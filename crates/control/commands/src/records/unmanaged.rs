@@ -36,6 +36,9 @@ pub struct UnmanagedDoc {
     /// Whether the cloud has created it by itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_default: bool,
+    /// The generation and scope that its target had, if its type's list may omit it while it exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found_in: Option<String>,
 }
 
 /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
@@ -88,6 +91,7 @@ impl UnmanagedDoc {
             properties: found.properties,
             withheld: BTreeMap::new(),
             is_default: found.is_default,
+            found_in: None,
         }
     }
 

@@ -48,6 +48,7 @@ impl Formations {
                     catalog: self.services.catalog.clone(),
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
+                    expected: BTreeSet::new(),
                 };
                 let found = self.pipeline.observer.discover(caller, request).await?;
                 all.found.extend(found.found.into_iter().map(|one| (one.type_name, one.native_id)));

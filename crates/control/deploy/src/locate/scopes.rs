@@ -364,7 +364,7 @@ impl<'a> Scopes<'a> {
 
 impl Locator {
     /// The scope that a plugin reports for a target now.
-    pub(crate) async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
+    pub async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
         self.engine.scope(project, &ACTOR.into(), target).await
     }
 

@@ -5,7 +5,7 @@ use crate::secrets::to_digests::{Secrecy, conceal};
 use formwork_core_model::group::LogLine;
 use formwork_core_model::reserved::{ADDED, LOG};
 use formwork_core_model::{
-    Digest, ErrorCode, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, depth, with_value,
+    Digest, ErrorCode, Failure, INPUT_DEPTH, Json, NativeId, Path, Segment, Stored, depth, with_value,
 };
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
@@ -151,6 +151,8 @@ pub(crate) fn read(
 /// An object's properties as a read returned them.
 #[derive(Clone)]
 pub(crate) struct LiveProperties {
+    /// The provider's own spelling of the object's id.
+    pub(crate) native_id: NativeId,
     /// The properties, not yet redacted.
     pub(crate) properties: Json,
     /// Digests of the secrets that the provider omitted.
@@ -242,7 +244,11 @@ pub(crate) fn read_result(raw: RawResponse<ReadResult>) -> Result<Option<LivePro
         (Some(OperationErrorCode::NotFound), _) => Ok(None),
         (Some(code), _) => Err(QueryError::Refused { code, message: result.status_message }),
         (None, properties) if too_deep(properties.as_ref()) => Err(QueryError::Malformed(too_deep_message())),
-        (None, Some(properties)) => Ok(Some(LiveProperties { properties, digests: result.secret_digests })),
+        (None, Some(properties)) => Ok(Some(LiveProperties {
+            native_id: result.native_id,
+            properties,
+            digests: result.secret_digests,
+        })),
         (None, None) => {
             Err(QueryError::Malformed("the provider returned an object without properties".to_owned()))
         }

@@ -6,7 +6,7 @@
 use crate::calls::Calls;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::reads::{PAGE_SIZE, QueryClient, TimeLimit};
+use crate::reads::{Listing, PAGE_SIZE, QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
@@ -208,8 +208,9 @@ impl ObjectSearch<'_> {
                 ListParameters::Missing(_) => BTreeMap::new(),
             },
         };
-        let listed = self.client().list(request, MAX_OBJECTS, self.call.deadline).await;
-        listed.map(|listing| listing.ids).map_err(|error| error.failure(&self.redactor))
+        let mut listing = Listing::default();
+        let listed = self.client().list(request, MAX_OBJECTS, self.call.deadline, &mut listing).await;
+        listed.map(|()| listing.ids).map_err(|error| error.failure(&self.redactor))
     }
 
     /// An object's properties; `None` if it is gone.

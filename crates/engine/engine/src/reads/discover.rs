@@ -42,6 +42,8 @@ pub struct DiscoverRequest {
     pub managed: BTreeSet<(TypeName, NativeId)>,
     /// The labels of managed and previously discovered objects. Each object keeps its label.
     pub labels: BTreeMap<(TypeName, NativeId), String>,
+    /// The objects that are read if their list lacks them, since it may omit what it cannot read.
+    pub expected: BTreeSet<(TypeName, NativeId)>,
     /// The values that were secret while their objects were managed.
     pub secret_paths: FormerSecrets,
 }
@@ -104,8 +106,10 @@ pub struct Discoveries {
     pub reachability: Reachability,
     /// The requested types that the discovery filters exclude.
     pub excluded: Vec<TypeName>,
-    /// The types that this version of their provider cannot list.
+    /// The types that their provider cannot list, in this version and with these settings.
     pub unlistable: Vec<TypeName>,
+    /// Those of them that a setting of the target hides, each with its name.
+    pub hidden: BTreeMap<TypeName, String>,
     /// The objects that the plugin saw and cannot manage.
     pub unsupported: Vec<Unsupported>,
 }
@@ -383,6 +387,13 @@ impl DiscoveryRun<'_> {
             .registry
             .plugin(type_name)
             .ok_or_else(|| self.observer.registry.missing(type_name))?;
+        if let Some(setting) = self.hints.hidden_by.get(type_name)
+            && setting.when.iter().all(|key| self.config.for_plugin(&*plugin).expose()[key] == true)
+        {
+            self.discovery.hidden.insert(type_name.clone(), setting.name.clone());
+            self.discovery.unlistable.push(type_name.clone());
+            return Ok(());
+        }
         let queries = Queries::new(&plugin.discovery_filters(), &plugin.label_config())
             .map_err(|bad| Failure::new(ErrorCode::PluginUnavailable, bad.to_string()))?;
         let (scopes, parent_failure) = self.list_scopes(type_name);
@@ -394,6 +405,11 @@ impl DiscoveryRun<'_> {
             self.discovery.unlistable.push(type_name.clone());
             return Ok(());
         }
+        let list_failure = list_error.map(|error| error.failure(&self.config.redactor));
+        let list_failure = list_failure.or_else(|| self.limit_failure(type_name, listed.len()));
+        if list_failure.is_none() {
+            scan.add_unlisted(&mut listed);
+        }
         // A managed object is relevant only as a parent.
         if !self.parents.contains_key(type_name) {
             listed
@@ -402,8 +418,15 @@ impl DiscoveryRun<'_> {
         let (mut seen, read_failure) = scan.read_all(listed).await;
         self.discovery.reachability = scan.reachability;
         self.link_to_parents(type_name, &mut seen);
+        if list_failure.is_none() && read_failure.is_none() && parent_failure.is_none() {
+            let present: BTreeSet<_> = seen.iter().map(|item| &item.native_id).collect();
+            self.labels.release(|object| {
+                object.0 == *type_name
+                    && !present.contains(&object.1)
+                    && !self.request.managed.contains(object)
+            });
+        }
         self.record(&*rules, &queries, seen);
-        let list_failure = list_error.map(|error| error.failure(&self.config.redactor));
         if let Some(failure) = list_failure.or(read_failure).or(parent_failure) {
             return Err(failure);
         }
@@ -414,6 +437,17 @@ impl DiscoveryRun<'_> {
             self.discovery.unsupported = self.list_unsupported(&*plugin, &*rules).await?;
         }
         Ok(())
+    }
+
+    /// The failure of a list of `count` objects that has reached its provider's limit, and so may lack some.
+    fn limit_failure(&self, type_name: &TypeName, count: usize) -> Option<Failure> {
+        let most = *self.hints.list_limits.get(type_name)?;
+        let (counted, count) = match self.hints.parts.get(type_name) {
+            Some(part) => (&part.parent, self.parents[&part.parent].objects.len()),
+            None => (type_name, count),
+        };
+        let message = format!("the provider looks at only the first {most} objects of `{counted}`");
+        (count >= most).then(|| Failure::new(ErrorCode::ListIncomplete, message))
     }
 
     /// Asks a plugin for the objects that it cannot manage.
@@ -459,6 +493,7 @@ impl DiscoveryRun<'_> {
             let properties = self.concealed(rules, &item);
             let object = (type_name.clone(), item.native_id.clone());
             let mut label = self.label_for(&object, &properties, queries, parent);
+            let parent_at = parent.and_then(|parent| parent.found_at);
             let mut found_at = None;
             if is_wanted
                 && !self.request.managed.contains(&object)
@@ -475,10 +510,25 @@ impl DiscoveryRun<'_> {
                     is_default,
                 });
             }
+            if let Some(at) = parent_at {
+                self.name_after_alias(at, type_name, &label);
+            }
             if let Some(parents) = self.parents.get_mut(type_name) {
                 let ReadObject { native_id, properties, .. } = item;
                 parents.objects.push(ParentObject { native_id, label, properties, found_at });
             }
+        }
+    }
+
+    /// Labels the object at a position in the result after a part that has a name of its own, as `alias/orders` gives a key the
+    /// label `orders`. A stored label stays, and so does any that is more than the object's id.
+    fn name_after_alias(&mut self, at: usize, part_type: &TypeName, alias: &str) {
+        let found = &mut self.discovery.found[at];
+        if self.hints.parts.get(part_type).is_some_and(|part| part.label.is_empty())
+            && found.properties.masked()["id"] == found.label
+        {
+            let name = alias.split_once('/').map_or(alias, |(_, name)| name);
+            found.label = self.labels.assign(&(found.type_name.clone(), found.native_id.clone()), name);
         }
     }
 

@@ -119,14 +119,14 @@ fn first_text(query: &JsonPath, properties: &Json) -> Option<String> {
     texts.next()
 }
 
-/// Makes labels unique: the second use of a label gets `-2`, and so on. An object that already has a label keeps
+/// Makes labels unique within each type: the second use of a label gets `-2`, and so on. An object that already has a label keeps
 /// it, because an extracted forma adopts by label.
 #[derive(Debug)]
 pub(crate) struct Labels<'k> {
     known: &'k BTreeMap<(TypeName, NativeId), String>,
     reserved: BTreeSet<(&'k TypeName, &'k str)>,
     /// The labels assigned so far, each with the last suffix that was tried for it.
-    given: BTreeMap<String, u64>,
+    given: BTreeMap<TypeName, BTreeMap<String, u64>>,
 }
 
 impl<'k> Labels<'k> {
@@ -135,19 +135,27 @@ impl<'k> Labels<'k> {
         Self { known, reserved, given: BTreeMap::new() }
     }
 
+    /// Frees the labels of the objects that are gone, for those that were created in their place.
+    pub(crate) fn release(&mut self, is_gone: impl Fn(&(TypeName, NativeId)) -> bool) {
+        for (object, label) in self.known.iter().filter(|(object, _)| is_gone(object)) {
+            self.reserved.remove(&(&object.0, label.as_str()));
+        }
+    }
+
     /// Returns the object's existing label, or else `wanted` with a suffix if it is taken.
     pub(crate) fn assign(&mut self, object: &(TypeName, NativeId), wanted: &str) -> String {
         if let Some(label) = self.known.get(object) {
             return label.clone();
         }
-        let mut suffix = self.given.get(wanted).copied().unwrap_or(1);
+        let given = self.given.entry(object.0.clone()).or_default();
+        let mut suffix = given.get(wanted).copied().unwrap_or(1);
         let mut label = wanted.to_owned();
-        while self.given.contains_key(&label) || self.reserved.contains(&(&object.0, label.as_str())) {
+        while given.contains_key(&label) || self.reserved.contains(&(&object.0, label.as_str())) {
             suffix += 1;
             label = format!("{wanted}-{suffix}");
         }
-        self.given.insert(label.clone(), 1);
-        self.given.insert(wanted.to_owned(), suffix);
+        given.insert(label.clone(), 1);
+        given.insert(wanted.to_owned(), suffix);
         label
     }
 }
@@ -231,6 +239,14 @@ mod tests {
         let known = BTreeMap::from([(object("old"), "a".to_owned())]);
         let mut labels = Labels::new(&known);
         assert_eq!(["new", "old"].map(|id| labels.assign(&object(id), "a")), ["a-2", "a"]);
+    }
+
+    #[test]
+    fn neither_another_type_nor_an_object_that_is_gone_takes_a_label() {
+        let known = BTreeMap::from([(("T".into(), "old".into()), "a".to_owned())]);
+        let mut labels = Labels::new(&known);
+        labels.release(|(_, id)| id.as_str() == "old");
+        assert_eq!(["U", "T"].map(|kind| labels.assign(&(kind.into(), "new".into()), "a")), ["a", "a"]);
     }
 
     #[test]

@@ -1,17 +1,18 @@
 //! Lists and reads the objects of one type, for discovery.
 
-use crate::calls::answer::QueryError;
+use crate::calls::answer::{LiveProperties, QueryError};
 use crate::calls::rate::Share;
 use crate::progress::{self, CallKind};
 use crate::reads::discover::{DiscoverRequest, Reachability};
 use crate::reads::observe::Observer;
 use crate::reads::{Listing, PAGE_SIZE, QueryClient};
 use crate::targets::Config;
+use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{Failure, Json, NativeId, TargetName, Timestamp, TypeName};
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// The maximum number of objects listed for one type.
 const MAX_OBJECTS: usize = 100_000;
@@ -21,6 +22,12 @@ const LISTING_MILLIS: u64 = 30 * 60 * 1000;
 const MAX_FAILURES: usize = 32;
 /// The number of reads under way, which is the most that background work gets at any target.
 const PARALLEL: usize = 32;
+/// The percentage of an account-wide rate limit that a scan uses if someone waits for it.
+const REQUESTED_PERCENT: u64 = 80;
+/// The percentage that a server's regular scan uses.
+const REGULAR_PERCENT: u64 = 20;
+/// A list is paced like this many reads.
+const READS_PER_LIST: u64 = 2;
 
 /// The lists and reads for one type.
 pub(super) struct TypeScan<'a> {
@@ -59,13 +66,22 @@ pub(super) struct ListedObject {
 }
 
 impl TypeScan<'_> {
-    /// Fetches the lists, and also returns the first error. A parent whose list fails does not hide the children of
-    /// the others.
+    /// The pause before each read, in milliseconds, that keeps the scan to its share of an account-wide rate limit.
+    fn read_pause(&self) -> u64 {
+        let is_regular = self.request.actor.as_str() == DISCOVERY_ACTOR;
+        let percent = if is_regular { REGULAR_PERCENT } else { REQUESTED_PERCENT };
+        let read_millis = self.observer.registry.hints().discovery().read_millis.get(self.type_name);
+        read_millis.map_or(0, |millis| millis * 100 / percent)
+    }
+
+    /// Fetches the lists, and also returns the first error. A list that fails keeps its earlier pages, and does not hide the
+    /// children of other parents.
     pub(super) async fn list_all(
         &mut self,
         scopes: Vec<ListScope>,
     ) -> (Vec<ListedObject>, Option<QueryError>) {
-        let until = self.observer.clock.now().plus(LISTING_MILLIS);
+        let list_pause = self.read_pause() * READS_PER_LIST;
+        let until = self.observer.clock.now().plus(LISTING_MILLIS + list_pause * scopes.len() as u64);
         let target = self.target;
         let _batch = progress::batch(CallKind::Read, std::iter::repeat_n(target, scopes.len()));
         let mut listed = Vec::new();
@@ -73,29 +89,39 @@ impl TypeScan<'_> {
         let mut errors = Vec::new();
         for ListScope { parent, parameters } in scopes {
             let _call = progress::call(CallKind::Read, target);
-            match self.list(parameters, MAX_OBJECTS.saturating_sub(listed.len()), until).await {
-                Ok(Listing { ids, mut properties, .. }) => {
-                    for native_id in ids {
-                        // A plugin that ignores the list parameters returns the same objects for every parent.
-                        if known.insert(native_id.clone()) {
-                            listed.push(ListedObject {
-                                properties: properties.remove(&native_id),
-                                native_id,
-                                parent,
-                            });
-                        }
-                    }
+            pause(list_pause).await;
+            let mut listing = Listing::default();
+            let ended =
+                self.list(parameters, MAX_OBJECTS.saturating_sub(listed.len()), until, &mut listing).await;
+            for native_id in listing.ids {
+                // A plugin that ignores the list parameters returns the same objects for every parent.
+                if known.insert(native_id.clone()) {
+                    listed.push(ListedObject {
+                        properties: listing.properties.remove(&native_id),
+                        native_id,
+                        parent,
+                    });
                 }
-                Err(error) => {
-                    let concerns_one_parent = error.code().is_some() && !error.is_unreachable();
-                    errors.push(error);
-                    if !concerns_one_parent || errors.len() == MAX_FAILURES {
-                        break;
-                    }
+            }
+            if let Err(error) = ended {
+                let concerns_one_parent = error.code().is_some() && !error.is_unreachable();
+                errors.push(error);
+                if !concerns_one_parent || errors.len() == MAX_FAILURES {
+                    break;
                 }
             }
         }
         (listed, errors.into_iter().next())
+    }
+
+    /// Adds the expected objects that the list lacks, so that a read decides whether they are gone.
+    pub(super) fn add_unlisted(&self, listed: &mut Vec<ListedObject>) {
+        let ids: BTreeSet<NativeId> = listed.iter().map(|item| item.native_id.clone()).collect();
+        for (type_name, native_id) in &self.request.expected {
+            if type_name == self.type_name && !ids.contains(native_id) {
+                listed.push(ListedObject { native_id: native_id.clone(), properties: None, parent: None });
+            }
+        }
     }
 
     /// Fetches all pages of one list, and notes whether the target was reachable.
@@ -104,7 +130,8 @@ impl TypeScan<'_> {
         list_parameters: BTreeMap<String, Json>,
         most: usize,
         until: Timestamp,
-    ) -> Result<Listing, QueryError> {
+        listing: &mut Listing,
+    ) -> Result<(), QueryError> {
         let request = ListRequest {
             resource_type: self.type_name.clone(),
             target_config: self.config.for_plugin(self.plugin),
@@ -112,9 +139,9 @@ impl TypeScan<'_> {
             page_size: PAGE_SIZE,
             list_parameters,
         };
-        let listed = self.client().list(request, most, until).await;
+        let listed = self.client().list(request, most, until, listing).await;
         self.reachability = self.reachability.max(match &listed {
-            Ok(_) => Reachability::Reachable,
+            Ok(()) => Reachability::Reachable,
             Err(error) if error.is_unreachable() => Reachability::Unreachable,
             Err(_) => Reachability::Unknown,
         });
@@ -125,21 +152,32 @@ impl TypeScan<'_> {
     /// failure.
     pub(super) async fn read_all(&self, listed: Vec<ListedObject>) -> (Vec<ReadObject>, Option<Failure>) {
         let _batch = progress::batch(CallKind::Read, std::iter::repeat_n(self.target, listed.len()));
-        let reads = listed.into_iter().map(|ListedObject { native_id, properties, parent }| async move {
-            let _call = progress::call(CallKind::Read, self.target);
-            let properties = match properties {
-                None => self.read(&native_id).await?,
-                listed => listed,
-            };
-            Ok::<_, Failure>(properties.map(|properties| ReadObject { native_id, properties, parent }))
+        let read_pause = self.read_pause();
+        let paced = stream::iter(listed).then(move |item| async move {
+            pause(read_pause).await;
+            item
         });
-        let mut reads = stream::iter(reads).buffered(PARALLEL);
+        let reads = paced.boxed().map(|ListedObject { native_id, properties, parent }| async move {
+            let _call = progress::call(CallKind::Read, self.target);
+            if let Some(properties) = properties {
+                return Ok(Some(ReadObject { native_id, properties, parent }));
+            }
+            let shown = self.read(&native_id).await?;
+            Ok::<_, Failure>(shown.map(|LiveProperties { native_id, properties, .. }| ReadObject {
+                native_id,
+                properties,
+                parent,
+            }))
+        });
+        let mut reads = reads.buffered(PARALLEL);
+        let mut known = BTreeSet::new();
         let mut seen = Vec::new();
         let mut failed = None;
         let mut failures = 0;
         while let Some(read) = reads.next().await {
             match read {
-                Ok(item) => seen.extend(item),
+                // Reads show whether two ids are spellings of one.
+                Ok(item) => seen.extend(item.filter(|item| known.insert(item.native_id.clone()))),
                 Err(failure) => {
                     failures += 1;
                     _ = failed.get_or_insert(failure);
@@ -152,7 +190,7 @@ impl TypeScan<'_> {
         (seen, failed)
     }
 
-    async fn read(&self, native_id: &NativeId) -> Result<Option<Json>, Failure> {
+    async fn read(&self, native_id: &NativeId) -> Result<Option<LiveProperties>, Failure> {
         let request = ReadRequest {
             resource_type: self.type_name.clone(),
             native_id: native_id.clone(),
@@ -160,9 +198,7 @@ impl TypeScan<'_> {
             redact_sensitive: true,
             prior_properties: None,
         };
-        let shown = self.client().read(&request).await;
-        let shown = shown.map_err(|error| error.failure(&self.config.redactor))?;
-        Ok(shown.map(|shown| shown.properties))
+        self.client().read(&request).await.map_err(|error| error.failure(&self.config.redactor))
     }
 
     fn client(&self) -> QueryClient<'_> {
@@ -174,5 +210,11 @@ impl TypeScan<'_> {
         };
         // Discovery must not slow down a deploy that uses the same provider.
         observer.client(self.plugin, self.target, context, self.timeout_millis, Share::Spare)
+    }
+}
+
+async fn pause(millis: u64) {
+    if millis > 0 {
+        tokio::time::sleep(Duration::from_millis(millis)).await;
     }
 }

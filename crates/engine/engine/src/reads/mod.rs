@@ -104,7 +104,7 @@ impl QueryClient<'_> {
         self.call_with_retries(&request.resource_type, Purpose::Read, ask, interpret).await
     }
 
-    /// Fetches all pages of a list.
+    /// Fetches all pages of a list into `listing`, which keeps those before an error.
     ///
     /// # Errors
     /// [`QueryError`]: a page failed, there are more than `most` ids, or the list is unfinished at `until`.
@@ -113,14 +113,14 @@ impl QueryClient<'_> {
         first: ListRequest,
         most: usize,
         until: Timestamp,
-    ) -> Result<Listing, QueryError> {
+        listing: &mut Listing,
+    ) -> Result<(), QueryError> {
         let mut request = first;
-        let mut listing = Listing::default();
         loop {
             let answer = self.page(&request).await?;
             request.page_token = listing.add_page(answer, most)?;
             if request.page_token.is_none() {
-                return Ok(listing);
+                return Ok(());
             }
             if self.clock.now() >= until {
                 return Err(QueryError::ListIncomplete("listing did not finish in time".to_owned()));

@@ -121,7 +121,7 @@ impl Observer {
                 let seen = self.present(
                     row,
                     object,
-                    LiveProperties { properties, digests: Vec::new() },
+                    LiveProperties { native_id, properties, digests: Vec::new() },
                     &config.redactor,
                 );
                 if is_unchanged(&seen, object) {

@@ -3,9 +3,10 @@
 use crate::common;
 
 use common::World;
+use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{
-    Catalog, Discovery, Json, Kind, ListParameter, NativeId, Parent, PropertySchema, Schema,
-    TypeCapabilities, TypeName, TypeRules,
+    Catalog, Discovery, DiscoveryHints, Json, Kind, ListParameter, NativeId, Parent, PluginHints,
+    PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_engine::{DiscoverRequest, Discoveries, Engine, NoHooks, Registry};
 use formwork_plugin::{
@@ -117,16 +118,17 @@ impl Catalog for Types {
     }
 }
 
-fn engine(world: &World, cloud: Arc<ScriptedPlugin>) -> Arc<Engine> {
-    let registry = Registry::new();
+fn engine(world: &World, cloud: Arc<ScriptedPlugin>, hints: DiscoveryHints) -> Arc<Engine> {
+    let mut all = PluginHints::default();
+    *all.discovery_mut() = hints;
+    let registry = Registry::new().with_hints(Arc::new(all));
     let types = [BUCKET, ITEM, KEY, "C::S::Part", "C::S::Pod"].map(Into::into);
     registry.register(cloud, types).expect("the types are free");
     world.engine_with("owner-1", Arc::new(NoHooks), Arc::new(registry))
 }
 
-async fn discover(cloud: Arc<ScriptedPlugin>, types: &[&str], managed: &[(&str, &str)]) -> Discoveries {
-    let world = World::new();
-    let request = DiscoverRequest {
+fn request(types: &[&str], managed: &[(&str, &str)]) -> DiscoverRequest {
+    DiscoverRequest {
         project: "project".into(),
         actor: "actor".into(),
         trace: None,
@@ -134,10 +136,19 @@ async fn discover(cloud: Arc<ScriptedPlugin>, types: &[&str], managed: &[(&str, 
         types: types.iter().map(|name| (*name).into()).collect(),
         catalog: Arc::new(Types),
         labels: BTreeMap::new(),
+        expected: BTreeSet::new(),
         secret_paths: formwork_engine::FormerSecrets::default(),
         managed: managed.iter().map(|(kind, id)| ((*kind).into(), (*id).into())).collect::<BTreeSet<_>>(),
-    };
-    let found = engine(&world, cloud.clone()).discover(request).await;
+    }
+}
+
+async fn discover(cloud: Arc<ScriptedPlugin>, types: &[&str], managed: &[(&str, &str)]) -> Discoveries {
+    scan(cloud, request(types, managed), DiscoveryHints::default()).await
+}
+
+async fn scan(cloud: Arc<ScriptedPlugin>, request: DiscoverRequest, hints: DiscoveryHints) -> Discoveries {
+    let world = World::new();
+    let found = engine(&world, cloud.clone(), hints).discover(request).await;
     let writes = [Operation::Create, Operation::Update, Operation::Delete].map(|write| cloud.calls(write));
     assert_eq!(writes, [0; 3], "discovery changes nothing");
     found
@@ -265,5 +276,57 @@ async fn ten_times_the_objects_take_ten_times_the_calls_and_each_shows_in_the_pr
         assert_eq!(plugin.calls(Operation::Read), 2 * ids.len());
         // Two reads and a list for each bucket, the list of buckets, and the two types.
         assert_eq!(recorder.snapshot().reads[0].done, 3 * count + 3);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_that_fails_or_reaches_its_limit_is_incomplete_and_keeps_what_it_got() {
+    let plugin = cloud(&buckets());
+    plugin.cloud().on_list = Some(Box::new(|request| {
+        request
+            .page_token
+            .as_ref()
+            .map(|_| Ok(ListResult::failure(OperationErrorCode::AccessDenied, "denied")))
+    }));
+    let found = discover(plugin, &[BUCKET], &[]).await;
+    assert_eq!((labels(&found), &*found.left_out[0].failure.message), (vec!["logs", "pictures"], "denied"));
+
+    for (most, incomplete) in [(4, 1), (5, 0)] {
+        let hints =
+            DiscoveryHints { list_limits: [(BUCKET.into(), most)].into(), ..DiscoveryHints::default() };
+        let found = scan(cloud(&buckets()), request(&[BUCKET], &[]), hints).await;
+        assert_eq!((found.found.len(), found.left_out.len()), (3, incomplete));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_decides_whether_an_expected_object_that_is_not_listed_is_gone() {
+    for (id, is_denied, expected) in [("b1", false, (1, 0)), ("b1", true, (0, 1)), ("gone", false, (0, 0))] {
+        let plugin = cloud(&buckets());
+        plugin.cloud().on_list = Some(Box::new(|_| Some(Ok(ListResult::page(Vec::new(), None)))));
+        if is_denied {
+            plugin.next(
+                Operation::Read,
+                "",
+                How::Refuse(OperationErrorCode::AccessDenied, "denied".to_owned()),
+            );
+        }
+        let request =
+            DiscoverRequest { expected: [(BUCKET.into(), id.into())].into(), ..request(&[BUCKET], &[]) };
+        let found = scan(plugin, request, DiscoveryHints::default()).await;
+        assert_eq!((found.found.len(), found.left_out.len()), expected, "{id}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_regular_scan_uses_a_fifth_of_an_accounts_limit_and_a_requested_one_most_of_it() {
+    // The list counts as two reads, and there are four objects.
+    for (actor, seconds) in [(DISCOVERY_ACTOR, 12), ("ada", 3)] {
+        let hints =
+            DiscoveryHints { read_millis: [(BUCKET.into(), 400)].into(), ..DiscoveryHints::default() };
+        let began = tokio::time::Instant::now();
+        scan(cloud(&buckets()), DiscoverRequest { actor: actor.into(), ..request(&[BUCKET], &[]) }, hints)
+            .await;
+        assert_eq!(began.elapsed().as_secs(), seconds);
     }
 }

@@ -414,6 +414,7 @@ fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {
     view.unlistable = names(&coverage.types.unlistable);
     view.excluded = names(&coverage.excluded);
     view.on_request = names(&coverage.types.on_request);
+    view.hidden = coverage.hidden.into_iter().map(|(name, setting)| (name.to_string(), setting)).collect();
     view.defaults = coverage.defaults as u64;
     for unsupported in coverage.unsupported {
         let mut objects = wire::UnsupportedObjects::default();
