@@ -104,6 +104,8 @@ pub const UNWATCHED: &str = "$unwatched";
 pub const DECLARED_ATTRIBUTES: &str = "$declaredAttributes";
 /// Lists, in words, the parts of an object that no declaration can bring back.
 pub const UNDECLARABLE: &str = "$undeclarable";
+/// Lists the names of the objects of its own type that a discovered object needs, and that no property names.
+pub const REQUIRES: &str = "$requires";
 /// Marks the differences that nobody has made, because Formwork never wrote there: a grant on all tables lacks a newer
 /// table, or a new checkout lacks a file. It is `true` for all of them, or has `true` at their paths.
 pub const UNWRITTEN: &str = "$unwritten";

@@ -216,6 +216,11 @@ fn has_all(privileges: &BTreeSet<Privilege>) -> bool {
     privileges.iter().any(|privilege| privilege.0 == ALL)
 }
 
+/// Whether the caller does not know the privileges yet, as in a scan, an extract or an import.
+pub(super) fn has_no_model(known: &[&Json]) -> bool {
+    known.iter().all(|model| model.get("privileges").is_none())
+}
+
 /// Whether one of the caller's models is a grant of nothing.
 pub(super) fn expects_nothing(known: &[&Json]) -> bool {
     known.iter().any(|model| model.get("privileges").and_then(Json::as_array).is_some_and(Vec::is_empty))

@@ -200,7 +200,7 @@ impl Kind for Database {
 
     /// Creates the database in one statement if that is enough, and otherwise under a temporary name.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
-        let declared: Properties = read(change.desired)?;
+        let mut declared: Properties = read(change.desired)?;
         let id = Id::from_parts([declared.name.as_str()]);
         // An interrupted create may still be running, or may have left a temporary database.
         self.wait_for_earlier_statements(session, &id).await?;
@@ -208,6 +208,10 @@ impl Kind for Database {
         // Nobody may be connected to the template, and our own idle connections needn't be.
         let template = declared.template.as_ref().map_or("template1", Name::as_str);
         session.pool().close_idle(template);
+        // Naming a tablespace needs a privilege on it, and getting the template's does not.
+        let sql = "SELECT spcname::text FROM pg_database JOIN pg_tablespace AS t ON t.oid = dattablespace WHERE datname = $1";
+        let inherited = session.text(sql, &[&template]).await?;
+        declared.tablespace.take_if(|name| Some(name.as_str()) == inherited.as_deref());
         if declared.is_one_statement(session).await? {
             let owner = declared.owner.as_ref().map(|owner| format!(" OWNER {}", owner.quoted()));
             let create = declared.create_as(&declared.name);

@@ -1,7 +1,8 @@
 //! `POSTGRES::Database::DefaultPrivileges`: a role's privileges on the objects that another role creates later.
 
 use super::acl::{
-    GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
+    GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model,
+    owner_keeps_privileges,
 };
 use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
@@ -239,8 +240,9 @@ impl Kind for DefaultPrivileges {
         let held = found.held(session).await?;
         if held.is_empty() {
             // Holding nothing counts as an object only if the caller expects that, or a default of PUBLIC was revoked.
-            let is_revoked =
-                known.is_empty() && found.grantee == 0 && !found.held_by_default(session).await?.is_empty();
+            let is_revoked = has_no_model(known)
+                && found.grantee == 0
+                && !found.held_by_default(session).await?.is_empty();
             if !is_revoked && !expects_nothing(known) {
                 return Ok(None);
             }

@@ -66,12 +66,15 @@ impl Kind for Extension {
         Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
+        // Only a scan gets `$requires`, by which an extract orders the extensions.
         let query = "SELECT json_build_object('database', current_database(), 'name', e.extname, \
               'schema', (SELECT n.nspname FROM pg_namespace AS n WHERE n.oid = e.extnamespace), \
+              '$requires', (SELECT json_agg(r.extname) FROM pg_depend AS d JOIN pg_extension AS r ON r.oid = d.refobjid \
+                WHERE $2::bigint = 0 AND d.classid = e.tableoid AND d.objid = e.oid AND d.refclassid = e.tableoid), \
               'version', e.extversion)::text \
             FROM pg_extension AS e WHERE e.extname = $1";
-        session.json(query, &[&id.part(1)]).await
+        session.json(query, &[&id.part(1), &i64::from(!known.is_empty())]).await
     }
 
     /// Updates the extension to the declared version, and moves it to the declared schema.

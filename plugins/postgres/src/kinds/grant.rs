@@ -3,7 +3,7 @@
 //! The grantee with the oid 0 is PUBLIC.
 
 use super::acl::{
-    GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
+    GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model, owner_keeps_privileges,
 };
 use super::securable::ObjectType;
 use super::{Kind, with_lookup_by};
@@ -265,7 +265,7 @@ impl Kind for Grant {
         let held = found.held(session).await?;
         if held.is_empty() {
             // Without a model, a revoked default of PUBLIC is the one grant of nothing that can be seen.
-            let is_revoked = known.is_empty()
+            let is_revoked = has_no_model(known)
                 && found.grantee == 0
                 && key.kind.defaults(session, found.oid, 0).await?.contains_key(&0);
             if !is_revoked && !expects_nothing(known) {

@@ -82,7 +82,7 @@ pub(crate) trait Kind: Send + Sync {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure>;
 
     /// The [record](formwork_plugin::REPLACED) of the privileges that a create is about to replace, or `false` if there
-    /// are none. `None` for a type whose create fails on an existing object.
+    /// are none. `true` for an object that an undo must keep, and `None` if the create fails on an existing one.
     async fn replaced_by(&self, _session: &Session, _change: &Change<'_>) -> Result<Option<Json>, Failure> {
         Ok(None)
     }

@@ -27,6 +27,14 @@ impl Properties {
     fn object(&self) -> String {
         format!("SCHEMA {}", self.name.quoted())
     }
+
+    /// Whether it is the `public` that every new database has, still empty and without an owner of its own.
+    async fn is_unused_default(&self, session: &Session) -> Result<bool, Failure> {
+        let sql = "SELECT FROM pg_namespace AS n \
+            WHERE n.oid = 2200 AND nspname = $1 AND nspowner = 'pg_database_owner'::regrole \
+            AND NOT EXISTS (SELECT FROM pg_depend WHERE refclassid = n.tableoid AND refobjid = n.oid)";
+        session.any(sql, &[&self.name.as_str()]).await
+    }
 }
 
 #[async_trait]
@@ -58,10 +66,19 @@ impl Kind for Schema {
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
-        let owner = declared.owner.as_ref().map(|owner| format!(" AUTHORIZATION {}", owner.quoted()));
-        session.run(&format!("CREATE {}{}", declared.object(), owner.unwrap_or_default())).await?;
+        if declared.is_unused_default(session).await? {
+            set_owner(session, &declared.object(), declared.owner.as_ref(), None).await?;
+        } else {
+            let owner = declared.owner.as_ref().map(|owner| format!(" AUTHORIZATION {}", owner.quoted()));
+            session.run(&format!("CREATE {}{}", declared.object(), owner.unwrap_or_default())).await?;
+        }
         set_comment(session, &declared.object(), change, declared.comment.as_ref(), None).await?;
         Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
+    }
+
+    async fn replaced_by(&self, session: &Session, change: &Change<'_>) -> Result<Option<Json>, Failure> {
+        let declared: Properties = read(change.desired)?;
+        Ok(declared.is_unused_default(session).await?.then_some(true.into()))
     }
 
     async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {

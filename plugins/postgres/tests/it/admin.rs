@@ -86,7 +86,8 @@ async fn it_manages_the_objects_of_other_roles_and_keeps_no_membership() {
         made.push((ROLE, fixture.made(ROLE, json!({ "name": role })).await.0));
     }
     let before = memberships(&fixture, "shop_admin").await;
-    let database = json!({ "name": "shop", "owner": "shop_owner", "template": "template0" });
+    let database =
+        json!({ "name": "shop", "owner": "shop_owner", "template": "template0", "tablespace": "pg_default" });
     let inside = contents()
         .into_iter()
         .map(|(kind, declared, change)| (kind, with(declared, json!({ "database": "shop" })), change));

@@ -76,4 +76,10 @@ pub enum SqlFact {
     Printed(String),
     /// This path has SQL as its author wrote it.
     Written(String),
+    /// It gives its `role` privileges on its `object`.
+    Grant,
+    /// It gives its `role` privileges on the objects of this type that are created after it.
+    Defaults(TypeName),
+    /// It does so for the sequences of columns.
+    SequenceDefaults,
 }

@@ -121,6 +121,42 @@ fn extracted_tables_functions_and_grants_are_rebuilt_in_order() {
 }
 
 #[test]
+fn a_rebuilt_database_has_the_same_privileges_and_extensions() {
+    const PRIVILEGES: &str = "SELECT string_agg(row, E'\\n' ORDER BY row) FROM (\
+        SELECT concat('database ', datacl) FROM pg_database WHERE datname = 'blog' \
+        UNION ALL SELECT concat(nspname, nspowner::regrole) FROM pg_namespace WHERE nspname = 'public' \
+        UNION ALL SELECT concat(relname, relacl) FROM pg_class WHERE relnamespace = 'public'::regnamespace \
+        UNION ALL SELECT concat(proname, has_function_privilege('reader', oid, 'EXECUTE')) FROM pg_proc \
+          WHERE pronamespace = 'public'::regnamespace \
+        UNION ALL SELECT concat(defaclobjtype, defaclacl) FROM pg_default_acl) AS all_of_it (row)";
+    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+        return;
+    };
+    let (home, code) = extracted_blog(
+        &server,
+        "CREATE ROLE reader; CREATE ROLE author;
+         REVOKE ALL ON DATABASE blog FROM PUBLIC;
+         ALTER SCHEMA public OWNER TO author;
+         CREATE EXTENSION earthdistance CASCADE;
+         CREATE TABLE older (id serial) WITH (fillfactor = 70);
+         ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader;
+         ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO reader;
+         ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+         CREATE TABLE newer (id serial);
+         CREATE FUNCTION closed() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
+    );
+    assert!(code.contains("// Cannot be declared: its storage parameters `fillfactor=70`."), "{code}");
+    let original = server.ask("blog", PRIVILEGES);
+    server.execute("postgres", "DROP DATABASE blog WITH (FORCE)");
+    server.execute("postgres", "DROP ROLE reader, author");
+    home.run(&["discover"]).ok();
+    let lines: Vec<&str> = code.lines().filter(|line| !line.contains("importId")).collect();
+    home.write("blog/main.pkl", lines.join("\n"));
+    home.run(&["apply", "blog/main.pkl", "--mode", "reconcile", "--yes"]).ok();
+    assert_eq!(server.ask("blog", PRIVILEGES), original);
+}
+
+#[test]
 fn comments_mark_a_cycle_of_foreign_keys_and_a_type_that_is_not_extracted() {
     let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
         return;

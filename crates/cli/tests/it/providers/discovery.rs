@@ -61,7 +61,8 @@ fn a_key_is_named_after_its_alias_also_if_a_user_has_that_name() {
     let Some(project) = or_skip(Project::new(binary, &["aws"], &moto.variables())) else { return };
     let run = |line: &str| project.run(line).unwrap_or_else(|error| panic!("{error}"));
     let objects = "aws('iam').create_user(UserName='orders')
-aws('kms').create_alias(AliasName='alias/orders', TargetKeyId=aws('kms').create_key()['KeyMetadata']['KeyId'])";
+key = aws('kms').create_key(KeyUsage='ENCRYPT_DECRYPT')['KeyMetadata']['KeyId']
+aws('kms').create_alias(AliasName='alias/orders', TargetKeyId=key)";
     moto.python(objects).unwrap();
     project.declare(&forma_at(&moto, "")).unwrap();
     run("apply --yes");

@@ -3,7 +3,7 @@
 //! Nobody has said which of such an object's values are secret, so a property is content unless it is known to be harmless.
 
 use super::unmanaged::UnmanagedDoc;
-use formwork_core_model::reserved::TARGET_ADDRESS;
+use formwork_core_model::reserved::{TARGET_ADDRESS, UNDECLARABLE};
 use formwork_core_model::setting_names::holds_content;
 use formwork_core_model::{
     ContentHint, InstanceKey, Json, Path, Segment, Stored, StoredLeaf, Tree, credentials, digest_of,
@@ -51,7 +51,7 @@ pub fn content_paths<L: Clone>(properties: &Tree<L>, hints: &[ContentHint]) -> V
             || hints.iter().any(|hint| hint.property_paths().contains(&path))
             || own_credentials.next().is_some()
             || !is_names(&literals);
-        if is_content && has_text(&literals) && &*name != TARGET_ADDRESS {
+        if is_content && has_text(&literals) && ![TARGET_ADDRESS, UNDECLARABLE].contains(&&*name) {
             paths.push(path);
         }
     }

@@ -62,14 +62,24 @@ fn add_links(hints: &mut PluginHints) {
 
 fn add_sql(hints: &mut PluginHints) {
     for (type_name, fact) in [
+        (SCHEMA, SqlFact::Named),
         (TABLE, SqlFact::Named),
         (TABLE, SqlFact::Columns("columns.*".to_owned())),
         (FUNCTION, SqlFact::Named),
         (FUNCTION, SqlFact::Written("body".to_owned())),
         (EXTENSION, SqlFact::Extension),
+        (GRANT, SqlFact::Grant),
         (GRANT, SqlFact::Needs("schema".to_owned(), "object".to_owned())),
     ] {
         add_always(hints, type_name, ExtractFact::Sql(fact));
+    }
+    for (object_type, fact) in [
+        ("SCHEMAS", SqlFact::Defaults(SCHEMA.into())),
+        ("TABLES", SqlFact::Defaults(TABLE.into())),
+        ("FUNCTIONS", SqlFact::Defaults(FUNCTION.into())),
+        ("SEQUENCES", SqlFact::SequenceDefaults),
+    ] {
+        add_when(hints, DEFAULT_PRIVILEGES, "objectType", json!(object_type), ExtractFact::Sql(fact));
     }
     for (type_name, path) in PRINTED {
         add_always(hints, type_name, ExtractFact::Sql(SqlFact::Printed(path.to_owned())));

@@ -224,9 +224,14 @@ pub(super) fn refusal(losses: &[&Loss]) -> Option<String> {
             format!("the column `{column}` would change from `{from}` to `{to}`")
         }
     };
+    let renaming = if losses.iter().any(|loss| matches!(loss, Loss::Dropped { .. })) {
+        ". To rename a column, run `ALTER TABLE … RENAME COLUMN` yourself, and then apply"
+    } else {
+        ""
+    };
     let losses: Vec<_> = losses.iter().copied().map(words).collect();
     Some(format!(
-        "data would be lost: {}. Set `allowDataLoss` to true if that is intended",
+        "data would be lost: {}. Set `allowDataLoss` to true if that is intended{renaming}",
         losses.join("; ")
     ))
 }

@@ -3,6 +3,7 @@
 use super::{ExtractInput, Extractor};
 use formwork_commands::records::unmanaged::UnmanagedDoc;
 use formwork_commands::records::unmanaged_content::content_paths;
+use formwork_core_model::reserved::{REQUIRES, UNDECLARABLE};
 use formwork_core_model::{
     Catalog as _, ContentHint, Observation, Path, ProjectId, Row, RowId, Stored, TypeName, credentials,
     secret_paths_of, target_stack, with_value,
@@ -105,6 +106,12 @@ impl Extractor {
             }
         }
         let mut properties = self.declarable(&doc.type_name, live);
+        // A plugin reports these only to a scan.
+        for path in [UNDECLARABLE, REQUIRES].map(|name| Path::of([name])) {
+            if let Some(value) = doc.properties.at(&path) {
+                properties = with_value(&properties, &path, Some(from_stored(&value)));
+            }
+        }
         for path in &secrets {
             if properties.at(path).is_some() {
                 properties = with_value(&properties, path, Some(Observed::Leaf(ObservedLeaf::Secret)));

@@ -1,12 +1,16 @@
 //! Orders the objects of a database by the names in their SQL, where no reference can stand: a default that calls a
-//! function, a function that reads a table, or a grant on a column's sequence.
+//! function, a function that reads a table, or a grant on a column's sequence. It also orders objects and their privileges.
 
 use super::{Linkable, Linker, beside, select};
+use formwork_core_model::reserved::REQUIRES;
 use formwork_core_model::{ExtractFact, Json, PluginHints, SqlFact};
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 /// A target, a database, a schema and a name.
 type FullName = [String; 4];
+
+/// The objects that bring each name into being. Overloaded functions share one.
+type Providers = BTreeMap<FullName, Vec<usize>>;
 
 /// The name under which a schema's extensions are listed. No object has it.
 const EXTENSIONS: &str = "";
@@ -55,6 +59,12 @@ pub(super) fn dependencies(
             }
         }
     }
+    let mut order = privilege_order(objects, users, &providers, hints);
+    for &user in users {
+        order.extend(required(objects, &objects[user]).map(|on| (user, on)));
+    }
+    order.retain(|&(user, on)| add_dependency(linker, user, on, false));
+    found.extend(order);
     found
 }
 
@@ -66,9 +76,69 @@ fn add_dependency(linker: &mut Linker<'_>, user: usize, on: usize, is_doubtful: 
     if is_doubtful { linker.order.add(user, on) } else { linker.try_order(user, on) }
 }
 
-/// The objects that bring each name into being. Overloaded functions share one.
-fn providers(objects: &[Linkable], hints: &PluginHints) -> HashMap<FullName, Vec<usize>> {
-    let mut providers: HashMap<FullName, Vec<usize>> = HashMap::new();
+/// The objects that one [requires](REQUIRES) in its database, as an extension may others.
+fn required<'a>(objects: &'a [Linkable], user: &'a Linkable) -> impl Iterator<Item = usize> + 'a {
+    user.properties[REQUIRES].as_array().into_iter().flatten().filter_map(move |name| {
+        objects.iter().position(|other| {
+            other.type_name == user.type_name
+                && other.properties["name"] == *name
+                && full_name(other, "", "") == full_name(user, "", "")
+        })
+    })
+}
+
+/// The objects that each one must follow for its privileges to come out as they are.
+fn privilege_order(
+    objects: &[Linkable],
+    users: &[usize],
+    providers: &Providers,
+    hints: &PluginHints,
+) -> Vec<(usize, usize)> {
+    let mut grants: BTreeMap<(FullName, &str), Vec<usize>> = BTreeMap::new();
+    for (position, grant) in objects.iter().enumerate() {
+        if !grant.origin.is_unreachable && sql_facts(grant, hints).contains(&&SqlFact::Grant) {
+            let [schema, name, role] = ["schema", "object", "role"].map(|key| text(&grant.properties, key));
+            grants.entry((full_name(grant, schema, name), role)).or_default().push(position);
+        }
+    }
+    let mut order = Vec::new();
+    for &user in users {
+        let object = &objects[user];
+        let [schema, owner, role] = ["schema", "owner", "role"].map(|key| text(&object.properties, key));
+        let facts = sql_facts(object, hints);
+        // Unless a superuser does it, an object can be given only to a role that may create it in its schema.
+        if facts.contains(&&SqlFact::Named) {
+            let on_schema = grants.get(&(full_name(object, "", schema), owner));
+            order.extend(on_schema.into_iter().flatten().map(|grant| (user, *grant)));
+        }
+        // Default privileges must not reach an object that lacks them. A grant to their role would replace them.
+        for fact in
+            facts.iter().filter(|fact| matches!(fact, SqlFact::Defaults(_) | SqlFact::SequenceDefaults))
+        {
+            let first = full_name(object, schema, "");
+            let scope = if schema.is_empty() { 2 } else { 3 };
+            for (name, makers) in
+                providers.range(first.clone()..).take_while(|(name, _)| name[..scope] == first[..scope])
+            {
+                let maker = &objects[makers[0]];
+                let is_reached = match fact {
+                    _ if name[3] == EXTENSIONS => true,
+                    SqlFact::Defaults(type_name) => {
+                        maker.type_name == *type_name && name[3] == text(&maker.properties, "name")
+                    }
+                    _ => name[3] != text(&maker.properties, "name"),
+                };
+                if is_reached && grants.get(&(name.clone(), role)).map_or(0, Vec::len) < makers.len() {
+                    order.extend(makers.iter().map(|maker| (user, *maker)));
+                }
+            }
+        }
+    }
+    order
+}
+
+fn providers(objects: &[Linkable], hints: &PluginHints) -> Providers {
+    let mut providers = Providers::new();
     for (position, object) in objects.iter().enumerate().filter(|(_, object)| !object.origin.is_unreachable) {
         let schema = text(&object.properties, "schema");
         let own = text(&object.properties, "name");
