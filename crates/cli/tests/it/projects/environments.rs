@@ -94,6 +94,27 @@ fn absorb_follows_the_imports_of_other_formae() {
 }
 
 #[test]
+fn absorb_edits_a_variable_unless_another_forma_uses_it() {
+    let home = project();
+    home.write("prod.yaml", "env: '0600'\n");
+    let write = |name: &str, mode: &str| {
+        let stack = format!(r#"new formae.Stack {{ label = "{name}" }}"#);
+        home.write(&format!("{name}.pkl"), forma(&[&stack, &file(name, name).replace(r#""0600""#, mode)]));
+    };
+    for name in ["a", "b"] {
+        write(name, "properties.env");
+        run(&home, &format!("apply {name}.pkl --var-file prod.yaml --yes")).ok();
+    }
+    loosen(&home, "a");
+    let absorb = "drift --absorb --yes --file a.pkl --var-file prod.yaml";
+    let left = run(&home, absorb).exits(3).stderr;
+    assert!(left.contains("would also change `b`"), "{left}");
+    write("b", r#""0600""#);
+    run(&home, absorb).ok();
+    assert_eq!(edits(&home, "prod.yaml"), 1);
+}
+
+#[test]
 fn absorb_names_the_other_formations_of_a_template() {
     let home = project();
     let template = format!(

@@ -2,7 +2,7 @@
 
 use super::host::{FormaHost, Outline};
 use super::json_file;
-use super::properties::{described, parameters, require_known, require_values};
+use super::properties::{Parameter, described, parameters, require_known, require_values};
 use super::shared_variables::SharedVariables;
 use super::var_errors::VariableSources;
 use super::var_files::Variables;
@@ -150,10 +150,20 @@ pub(super) fn assignments_from(
     flags: &[Assignment],
     drafts: &[SourceFile],
 ) -> Result<Vec<Assignment>, LoadError> {
-    let declared = described(forma.properties.clone());
+    assignments_for(context, &described(forma.properties.clone()), var_files, flags, drafts)
+}
+
+/// Like [`assignments_from`], for a forma of which only the properties are known.
+pub(super) fn assignments_for(
+    context: &Context,
+    declared: &[Parameter],
+    var_files: &[PathBuf],
+    flags: &[Assignment],
+    drafts: &[SourceFile],
+) -> Result<Vec<Assignment>, LoadError> {
     let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
     let variables = Variables::from_environment(context, names)?.with_drafts(context, var_files, drafts)?;
-    Ok(variables.assignments(&declared, flags)?)
+    Ok(variables.assignments(declared, flags)?)
 }
 
 /// Evaluates a forma again, with the edits of [`FormaHost::absorb`].

@@ -7,9 +7,9 @@
 //! A stack that looks up the forma's outputs counts as changed if one of those changes.
 
 use super::host::FormaHost;
-use super::load::{FormaInput, assignments_from};
+use super::load::{FormaInput, assignments_for, assignments_from};
 use super::properties::{described, parameters};
-use super::var_files::{Variables, declared_name};
+use super::var_files::Variables;
 use crate::context::Context;
 use crate::error::FileError;
 use crate::project::definition::nearest_project;
@@ -48,6 +48,38 @@ impl AppliedStack {
         let own = stacks.iter().filter(|stack| stack.source.project.as_deref() == Some(project.id()));
         own.filter_map(|stack| stack.environment.clone()).collect()
     }
+
+    /// Whether the stack's file declares the same with drafts of a command's variable files. `None` if it cannot be evaluated.
+    fn ignores_drafts(
+        &self,
+        file: &Path,
+        context: &Context,
+        input: &FormaInput<'_>,
+        drafts: &[SourceFile],
+    ) -> Option<bool> {
+        let declared = parameters(context, file);
+        let var_files = context.var_files(input.var_files);
+        let [old, new] = [&[], drafts].map(|drafts| {
+            let mut given = assignments_for(context, &declared, &var_files, input.properties, drafts).ok()?;
+            given.retain(|one| declared.iter().any(|parameter| parameter.flag == one.name));
+            Some(given)
+        });
+        if old == new {
+            return Some(true);
+        }
+        let evaluate = |given: &Option<Vec<Assignment>>| {
+            let host = FormaHost::new(context, file, given.as_ref()?, input.command, input.mode).ok()?;
+            let forma = host.evaluate_drafts(Vec::new())?;
+            // If some of its resources are missing, the stack was applied with flags, under which it may use the variable.
+            let own = resources_in(&forma, &self.label);
+            let mut document = wire::write(&forma);
+            for variables in ["Properties", "SourceInputs", "SensitiveVariables"] {
+                document[variables].take();
+            }
+            (own.is_empty() || own.is_superset(&self.resources)).then_some(document)
+        };
+        Some(difference([&evaluate(&old)?, &evaluate(&old)?], &evaluate(&new)?).is_none())
+    }
 }
 
 /// The stacks that share modules with a forma, and that it does not declare.
@@ -55,7 +87,7 @@ impl AppliedStack {
 pub struct Neighbours {
     sharing: Vec<Neighbour>,
     /// The project's stacks that are applied from other files, each with its file.
-    of_other_files: Vec<(String, PathBuf)>,
+    of_other_files: Vec<(AppliedStack, PathBuf)>,
     /// The project's stacks that may look up the forma's outputs.
     readers: Vec<String>,
     /// A second evaluator of the forma, with two evaluations, if it has readers.
@@ -123,7 +155,7 @@ impl Neighbours {
             // The file is unknown after `state mv`, and missing after it was renamed. It may then be this one.
             let path = file.as_ref().unwrap_or(&own_file);
             if path.canonicalize().ok() != own_file.canonicalize().ok() {
-                of_other_files.push((stack.label.clone(), path.clone()));
+                of_other_files.push((stack.clone(), path.clone()));
             }
             let uris = imports.entry(path.clone()).or_insert_with(|| host.imports_of(path)).clone();
             let may_look_up = forma.all_outputs().next().is_some()
@@ -188,21 +220,20 @@ impl Neighbours {
     /// The other stacks that are applied from the forma's own file, and so with other variables.
     pub(super) fn of_own_file(&self) -> Vec<&str> {
         let labels = self.sharing.iter().map(|neighbour| neighbour.label.as_str());
-        labels.filter(|label| self.of_other_files.iter().all(|(other, _)| other != label)).collect()
+        labels.filter(|label| self.of_other_files.iter().all(|(other, _)| other.label != *label)).collect()
     }
 
-    /// The stacks of the other formae that declare a variable, and may so read it from the same file.
-    pub(super) fn declaring(&self, context: &Context, variable: &str) -> Vec<String> {
-        let declares = |file: &Path| {
-            let names: Vec<String> =
-                parameters(context, file).into_iter().map(|parameter| parameter.flag).collect();
-            declared_name(variable, &names).is_some()
-        };
-        self.of_other_files
-            .iter()
-            .filter(|(_, file)| declares(file))
-            .map(|(label, _)| label.clone())
-            .collect()
+    /// A stack of another forma that may change if these drafts replace the command's variable files, which it may read too.
+    pub(super) fn changed_by_variables(
+        &self,
+        context: &Context,
+        input: &FormaInput<'_>,
+        drafts: &[SourceFile],
+    ) -> Option<&str> {
+        let mut others = self.of_other_files.iter();
+        let (stack, _) =
+            others.find(|(stack, file)| stack.ignores_drafts(file, context, input, drafts) != Some(true))?;
+        Some(&stack.label)
     }
 
     /// The stacks that are applied from any of these files.
@@ -299,9 +330,7 @@ impl VariableSearch<'_> {
             let FormaInput { command, mode, .. } = *self.input;
             let Ok(host) = FormaHost::new(self.host.context(), file, &given, command, mode) else { continue };
             let Some(forma) = host.evaluate_drafts(Vec::new()) else { continue };
-            let own = forma.resources.iter().filter(|resource| *resource.stack == *stack.label);
-            let own: BTreeSet<_> =
-                own.map(|resource| (resource.type_name.to_string(), resource.label.to_string())).collect();
+            let own = resources_in(&forma, &stack.label);
             is_declared |= !own.is_empty();
             if !own.is_empty()
                 && own.is_superset(&stack.resources)
@@ -381,6 +410,12 @@ impl VariableSearch<'_> {
         }
         guesses
     }
+}
+
+/// The type and label of each resource that a forma declares in a stack.
+fn resources_in(forma: &Forma, stack: &str) -> BTreeSet<(String, String)> {
+    let own = forma.resources.iter().filter(|resource| *resource.stack == *stack);
+    own.map(|resource| (resource.type_name.to_string(), resource.label.to_string())).collect()
 }
 
 /// The text that `other` has where `label` has `value`, if the rest is equal.

@@ -185,9 +185,6 @@ impl Source for VariableFiles<'_> {
         for (name, amendments) in causes {
             let value = self.amended(&name, &amendments);
             let number = self.file_for(&name).ok_or_else(|| self.left_to_user(change, &name, &value))?;
-            if let Some(other) = self.of.neighbours.declaring(self.of.host.context(), &name).pop() {
-                return Err(Obstacle::Shared(other));
-            }
             let of_file = self.files[usize::from(number)].edits(&name, &value, &amendments)?;
             edits.extend(of_file.into_iter().map(|edit| edit.in_file(number)));
         }
@@ -195,7 +192,9 @@ impl Source for VariableFiles<'_> {
     }
 
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
-        self.check(self.evaluate(edited, None), changes)
+        self.check(self.evaluate(edited, None), changes)?;
+        let other = self.of.neighbours.changed_by_variables(self.of.host.context(), &self.of.input, edited);
+        other.map_or(Ok(()), |stack| Err(Obstacle::Shared(stack.to_owned())))
     }
 
     /// The modules are tried next, and write the fragment.
