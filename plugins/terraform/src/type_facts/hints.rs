@@ -28,6 +28,7 @@ pub(super) struct Survivors {
 #[derive(Deserialize)]
 pub(super) struct SecretHolder {
     creates_first: bool,
+    shortest_rotation_minutes: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -66,6 +67,9 @@ pub fn add_hints(hints: &mut PluginHints, address: &str, namespace: &str) {
             if entry.fact.creates_first { ReplaceOrder::CreateFirst } else { ReplaceOrder::DeleteFirst };
         for type_name in own(&entry.types) {
             hints.add_secret_only_store(&type_name, Some(order));
+            if let Some(minutes) = entry.fact.shortest_rotation_minutes {
+                hints.add_shortest_rotation(type_name.as_str().into(), minutes);
+            }
         }
         for in_module in entry.types.iter() {
             hints.add_secret_only_store(in_module, None);

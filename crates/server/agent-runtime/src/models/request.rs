@@ -127,11 +127,17 @@ impl<'a> Request<'a> {
         self.settings.config.rest.expose().pointer(pointer)?.as_str()
     }
 
-    /// The limit of tokens for Converse, which stops Claude at 4,096 unless it gets one.
+    /// The limit of tokens for Converse, which stops Claude at 4,096 unless it gets one. Bedrock reserves the limit from the
+    /// account's quota when a request starts, so the default is far below the model's own.
     pub(super) fn converse_max_tokens(&self) -> Option<u64> {
-        let is_passed = self.settings.config.rest.expose().pointer("/inferenceConfig/maxTokens").is_some();
-        let needs_default = self.facts.is_claude() && !is_passed;
-        self.options.max_tokens.or_else(|| needs_default.then(|| self.facts.most_tokens()))
+        const ANSWER_TOKENS: u64 = 16_000;
+        let passed = |pointer| self.settings.config.rest.expose().pointer(pointer);
+        let needs_default = self.facts.is_claude() && passed("/inferenceConfig/maxTokens").is_none();
+        // The limit includes the thinking, and must exceed its budget.
+        let budget = passed("/additionalModelRequestFields/thinking/budget_tokens")
+            .and_then(serde_json::Value::as_u64);
+        let default = ANSWER_TOKENS.saturating_add(budget.unwrap_or(0)).min(self.facts.most_tokens());
+        self.options.max_tokens.or(needs_default.then_some(default))
     }
 
     /// The type of thinking that `config` asks of Claude.

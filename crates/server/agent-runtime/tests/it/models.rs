@@ -285,10 +285,15 @@ async fn a_service_accounts_token_is_cached_for_those_who_have_its_key() {
 }
 
 #[tokio::test]
-async fn claude_on_bedrock_gets_its_own_limit_of_tokens_unless_one_is_set() {
+async fn claude_on_bedrock_gets_a_modest_limit_of_tokens_unless_one_is_set() {
     let claude = "us.anthropic.claude-sonnet-4-5";
     for (model, config, expected) in [
-        (claude, Json::Null, Some(64_000)),
+        (claude, Json::Null, Some(16_000)),
+        (
+            claude,
+            json!({ "additionalModelRequestFields": { "thinking": { "budget_tokens": 20_000 } } }),
+            Some(36_000),
+        ),
         (claude, json!({ "max_tokens": 99 }), Some(99)),
         (claude, json!({ "inferenceConfig": { "maxTokens": 77 } }), Some(77)),
         ("nova", Json::Null, None),

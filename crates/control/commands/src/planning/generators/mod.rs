@@ -85,6 +85,7 @@ pub(super) fn check(
     versions::check_values_taken(input, &planning.plan, catalog)?;
     own_login::check_no_lockout(input, &planning.plan)?;
     planning.warnings.extend(keepers::keeper_warnings(&input.desired, &planning.plan));
+    planning.warnings.extend(secret_only_stores::frequency_warnings(input, catalog));
     Ok(())
 }
 

@@ -13,9 +13,15 @@ pub(super) type Rotating = BTreeMap<ResourceKey, BTreeMap<Path, Label>>;
 
 /// The places of the values of the generators that have a schedule.
 pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
+    scheduled_within(input, u64::MAX)
+}
+
+/// The places of the values that last for at most this many milliseconds.
+pub(super) fn scheduled_within(input: &FormaPlanInput, millis: u64) -> Rotating {
+    let is_within = |lifetime: Option<u64>| lifetime.is_some_and(|lifetime| lifetime <= millis);
     let mut generators = BTreeMap::new();
     for row in input.rows.iter().filter(|row| is_generator(&row.type_name)) {
-        if row.current.as_ref().is_some_and(|object| lifetime_millis(&object.sent).is_some()) {
+        if row.current.as_ref().is_some_and(|object| is_within(lifetime_millis(&object.sent))) {
             generators.insert(key_of_row(row), row.label.clone());
         }
     }
@@ -23,7 +29,7 @@ pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
         for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
             // A declaration overrides the stored schedule.
             generators.remove(&key_of_resource(&stack.id, resource));
-            if lifetime_millis(&resource.properties).is_some() {
+            if is_within(lifetime_millis(&resource.properties)) {
                 generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
             }
         }

@@ -2,10 +2,12 @@
 //! It updates them last, like the other objects that only store a secret for clients.
 
 use super::key_of_resource;
-use super::rotating::generated;
+use super::rotating::{generated, scheduled_within};
 use crate::planning::FormaPlanInput;
 use formwork_core_model::group::type_in;
-use formwork_core_model::{Catalog as _, ImmutableRule, LookupRule, Metadata, ReplaceOrder, TypeName};
+use formwork_core_model::{
+    Catalog as _, Diagnostic, ErrorCode, ImmutableRule, LookupRule, Metadata, Path, ReplaceOrder, TypeName,
+};
 use formwork_forma_model::Annotations;
 use formwork_services::types::catalog::TypeCatalog;
 
@@ -57,6 +59,22 @@ pub(super) fn prepare(input: &mut FormaPlanInput, catalog: &TypeCatalog) {
             }
         }
     }
+}
+
+/// A warning for each store that a schedule gives new values more often than its service sustains.
+pub(super) fn frequency_warnings(input: &FormaPlanInput, catalog: &TypeCatalog) -> Vec<Diagnostic> {
+    let mut warnings = Vec::new();
+    for (type_name, minutes) in catalog.hints().shortest_rotations() {
+        for ((_, own_type, label), paths) in scheduled_within(input, minutes * 60_000 - 1) {
+            let Some(generator) = paths.values().next().filter(|_| own_type == *type_name) else { continue };
+            let message = format!(
+                "`{generator}` rotates so often that the service of `{label}` may run out of versions"
+            );
+            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message);
+            warnings.push(warning.hint(format!("set its `every` to `{minutes}.min` or more")));
+        }
+    }
+    warnings
 }
 
 /// Creates first where both objects can exist at once, so that readers always find a secret.

@@ -407,6 +407,22 @@ async fn a_rotation_warns_of_a_property_that_keeps_its_value() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_plan_warns_of_a_schedule_that_a_service_cannot_sustain() {
+    for (minutes, is_too_often) in [(60, false), (61, true)] {
+        let (provider, mut plugins) = things();
+        Arc::make_mut(&mut plugins.hints).add_shortest_rotation(THING.into(), minutes);
+        let clock = Arc::new(Paused(Instant::now()));
+        let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+        let (control, admin, project) = open("things", store, clock, plugins).await;
+        let world = World { control, admin, project, provider };
+        let request = world.request(with_generator(&hourly()));
+        let planned = world.control.formae.plan(&world.admin, &request).await.unwrap();
+        let warnings = format!("{:?}", planned.warnings);
+        assert_eq!(warnings.contains("the service of `role` may run out"), is_too_often, "{warnings}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rotation_overwrites_no_drift_and_leaves_nobody_out() {
     let world = applied(&json!({})).await;
     let mut declared = with_generator(&json!({ "length": 40 }));
