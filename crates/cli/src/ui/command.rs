@@ -1,5 +1,6 @@
 //! Prints the status of commands on stdout.
 
+use super::history::actor;
 use super::{json, table, text};
 use crate::args::Layout;
 use formwork_api::{CommandStatus, CommandStatuses, CommandUpdate};
@@ -14,13 +15,14 @@ use std::io;
 pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<()> {
     let columns = ["Id", "Command", "State", "Stacks", "Started", "By"];
     let row = |command: CommandStatus| {
+        let by = actor(&command).to_owned();
         [
             command.command_id,
             command.command,
             command.state,
             command.stacks.join(", "),
             command.start_ts.to_string(),
-            command.subject,
+            by,
         ]
     };
     let mut text = if layout == Layout::Detailed && !found.commands.is_empty() {
@@ -44,7 +46,7 @@ pub(crate) fn print_one(command: &CommandStatus, layout: Layout) -> io::Result<(
 
 fn format_command(command: &CommandStatus, layout: Layout) -> String {
     let title =
-        format!("{}  {} by {}, {}", command.command_id, command.command, command.subject, command.state);
+        format!("{}  {} by {}, {}", command.command_id, command.command, actor(command), command.state);
     let mut shown = format!("{}\nbegan {}\n", clean(&title), command.start_ts);
     if let Some(end) = command.end_ts {
         let _ = writeln!(shown, "ended {end}");

@@ -21,7 +21,7 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
             status.state.clone(),
             status.stacks.join(", "),
             status.start_ts.to_string(),
-            about.person.clone().unwrap_or_else(|| status.subject.clone()),
+            about.person.clone().unwrap_or_else(|| actor(status).to_owned()),
             all_counts(about),
             commit(about.commit.as_deref(), about.dirty),
             text::fitted(
@@ -79,12 +79,17 @@ pub(super) fn full_commit(hash: Option<&str>, dirty: Option<bool>) -> Option<Str
     Some(format!("{}{}", hash?, if dirty == Some(true) { ", with uncommitted changes" } else { "" }))
 }
 
+/// Who began an operation. The id of a data directory's own token means nothing to people.
+pub(super) fn actor(status: &CommandStatus) -> &str {
+    if status.subject.starts_with("token_local_admin") { "local admin" } else { &status.subject }
+}
+
 /// The facts about one operation.
 pub(crate) fn heading(status: &CommandStatus, about: &Provenance) -> String {
     let person = about
         .person
         .as_ref()
-        .map_or_else(|| status.subject.clone(), |name| format!("{name} ({})", status.subject));
+        .map_or_else(|| actor(status).to_owned(), |name| format!("{name} ({})", actor(status)));
     let variable = |(name, given): (&String, &Value)| format!("{name} = {}", value(given));
     let variables: Vec<String> = about.variables.iter().map(variable).collect();
     let review = about.review_id.as_ref().zip(about.approved_by.as_ref());

@@ -123,7 +123,10 @@ pub(crate) fn print_generators(found: Vec<FormaGenerator>) -> io::Result<()> {
                 "see below".to_owned()
             }
         };
-        let last = generator.last_rotation.map_or_default(|time| time.to_string());
+        let mut last = generator.last_rotation.map_or_default(|time| time.to_string());
+        if generator.users.iter().any(|user| user.has_older_value) {
+            last.push_str(", unfinished");
+        }
         let next = generator.next_rotation.map_or_else(|| "no schedule".to_owned(), |time| time.to_string());
         rows.push([generator.stack, generator.label, last, next, obstacles, users.join(", ")]);
     }

@@ -147,6 +147,16 @@ fn differs_only_in_white_space(old: &Value, new: &Value) -> bool {
     was.eq(is) && parsed(old).is_some_and(|value| Some(value) == parsed(new))
 }
 
+/// A string of JSON with its keys sorted; `None` if parsing it would lose anything, such as a repeated key.
+fn with_sorted_keys(value: &Value) -> Option<Value> {
+    let mut document: Value = serde_json::from_str(value.as_str()?).ok()?;
+    if *value != document.to_string().as_str() {
+        return None;
+    }
+    document.sort_all_objects();
+    Some(document.to_string().into())
+}
+
 /// Splits two lists into runs of equal and of differing items. Each run is whether it is equal, and its ranges in the
 /// old and the new list.
 fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usize>, Range<usize>)> {
@@ -214,7 +224,11 @@ impl DiffWriter {
         if !has_long_json(old) && !has_long_json(new) {
             return None;
         }
-        Some([lines(old)?, lines(new)?])
+        match [old, new].map(with_sorted_keys) {
+            // A service may return the keys in another order. That is shown only if nothing else differs.
+            [Some(old), Some(new)] if old != new => Some([lines(&old)?, lines(&new)?]),
+            _ => Some([lines(old)?, lines(new)?]),
+        }
     }
 
     /// Adds lines, each prefixed with `sign`.

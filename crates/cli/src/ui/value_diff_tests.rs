@@ -90,6 +90,16 @@ fn long_values_show_each_difference_and_count_the_rest() {
 }
 
 #[test]
+fn the_order_of_keys_in_long_json_is_shown_only_if_nothing_else_differs() {
+    let policy = |text: &str| json!(text.replace("ARN", &"a".repeat(120)));
+    let old = policy(r#"{"Statement":[{"Action":"get","Resource":"ARN"}],"Version":"1"}"#);
+    let changed = diff(&old, &policy(r#"{"Version":"1","Statement":[{"Action":"put","Resource":"ARN"}]}"#));
+    assert!(changed.contains("put") && !changed.contains("Version"), "{changed}");
+    let moved = diff(&old, &policy(r#"{"Version":"1","Statement":[{"Action":"get","Resource":"ARN"}]}"#));
+    assert!(moved.contains("Version"), "{moved}");
+}
+
+#[test]
 fn json_that_differs_only_in_white_space_says_so() {
     for text in ["a b".to_owned(), "a b".repeat(40)] {
         let compact = json!(format!(r#"{{"arn":"{text}","count":5}}"#));

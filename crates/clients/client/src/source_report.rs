@@ -9,9 +9,11 @@ use std::process::{Command, Stdio};
 pub fn collect(file: Option<&Path>, message: Option<&str>) -> Vec<(&'static str, String)> {
     let mut values = vec![("host", rustix::system::uname().nodename().to_string_lossy().into_owned())];
     let account = ["USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
+    let account = account.or_else(|| git(directory_of(file), &["config", "user.name"]));
     values
         .push(("account", account.unwrap_or_else(|| format!("uid {}", rustix::process::getuid().as_raw()))));
-    if let Some((commit, is_dirty)) = git_status(directory_of(file)).as_deref().and_then(commit_of) {
+    let status = git(directory_of(file), &["status", "--porcelain=v2", "--branch", "--no-ahead-behind"]);
+    if let Some((commit, is_dirty)) = status.as_deref().and_then(commit_of) {
         values.extend([("commit", commit.to_owned()), ("dirty", is_dirty.to_string())]);
     }
     values.extend(file.map(|file| ("file", file.display().to_string())));
@@ -46,14 +48,15 @@ fn directory_of(file: Option<&Path>) -> &Path {
     file.and_then(Path::parent).filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// The output of `git status` in a directory. `None` outside a repository, and without git.
-fn git_status(directory: &Path) -> Option<String> {
+/// The output of a git command in a directory. `None` if there is none, outside a repository, and without git.
+fn git(directory: &Path, arguments: &[&str]) -> Option<String> {
     directory.canonicalize().ok()?.ancestors().find(|ancestor| ancestor.join(".git").exists())?;
     let mut git = Command::new("git");
     // `core.fsmonitor` is turned off, because a repository's configuration could name any program there.
-    git.args(["--no-optional-locks", "-c", "core.fsmonitor=false", "status", "--porcelain=v2", "--branch"]);
-    let output = git.arg("--no-ahead-behind").current_dir(directory).stdin(Stdio::null()).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    git.args(["--no-optional-locks", "-c", "core.fsmonitor=false"]).args(arguments);
+    let output = git.current_dir(directory).stdin(Stdio::null()).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout).trim_end().to_owned();
+    (output.status.success() && !text.is_empty()).then_some(text)
 }
 
 /// The commit, and whether any file differs from it. An untracked file counts, since it may be part of the source.

@@ -81,13 +81,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
 
 /// Prints a note if `--stack` may have been meant to select a stack, as it does on other commands.
 fn note_stack_selects_nothing(arguments: &FormaExtract) {
-    let selects = |term: &str| term == "managed:false" || term.starts_with("stack:");
-    let mut terms = arguments.query.as_deref().unwrap_or_default().split_whitespace();
-    let is_selected = terms.any(|term| selects(term.trim_start_matches('+')));
-    if is_selected {
-        return;
-    }
-    let Some(stack) = &arguments.stack else { return };
+    let (Some(stack), None) = (&arguments.stack, &arguments.query) else { return };
     let is_plain = stack.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     let term = if is_plain { format!("stack:{stack}") } else { format!("stack:{stack:?}") };
     say(format_args!(

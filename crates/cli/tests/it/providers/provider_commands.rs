@@ -195,7 +195,7 @@ fn a_clone_installs_the_locked_package_and_no_other() {
     first.run("provider add random --mirror mirror").ok();
 
     let clone = first.cloned();
-    clone.fails("plan", "run `formwork provider install`");
+    clone.fails("plan", "run `formwork plugin install`");
     fs::write(clone.publish("changed", "3.9.0", &program).join("extra"), "").expect("written");
     clone.fails("provider install --mirror changed", "is not in `./formwork.lock`");
     assert!(clone.plugins().is_empty());

@@ -125,8 +125,8 @@ impl SchemaError {
                  the plugin's URL or path, and restart the server",
             ),
             Self::ProviderMismatch { installed: None, .. } => Some(
-                "run `formwork provider install` in the project, and on each of its servers; without a \
-                 registry, add `--mirror DIR`",
+                "run `formwork plugin install` in the project, and on each of its servers; without a \
+                 registry, run `formwork provider install --mirror DIR`",
             ),
             Self::ProviderMismatch { .. } => Some(
                 "run `formwork provider install` in the project to install the locked package, or `formwork init \

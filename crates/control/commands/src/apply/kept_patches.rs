@@ -55,7 +55,7 @@ pub(super) async fn keep(
             "`{}` has a patch that the source lacks; `--on-drift keep` leaves it so",
             missing.row.label
         );
-        let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::of(["Selection"]), message);
+        let warning = Diagnostic::warning(ErrorCode::DriftedDiagnostic, Path::root(), message);
         warnings.push(warning.hint("`formwork drift` shows the change"));
     }
     input.skips.remove_hidden(&mut input.rows);

@@ -173,7 +173,7 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
 
 /// The warning that a flag has narrowed a plan.
 pub(crate) fn partial_plan(message: String, flag: &str) -> Diagnostic {
-    Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::of(["Selection"]), message)
+    Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message)
         .refined(ErrorCode::PartialPlan)
         .hint(format!("apply without `{flag}` to bring the rest up to date"))
 }

@@ -103,6 +103,8 @@ pub(crate) fn unknown_reference<'a>(
         format!("depends_on references unknown resource '{to}'")
     } else if is_in("DependsOn") && !is_in("Properties") {
         format!("`dependsOn` names `{to}`, which does not exist")
+    } else if is_in("Resources") || is_in("Targets") || is_in("Stacks") || is_in("Outputs") {
+        format!("Referenced resource '{to}' does not exist")
     } else {
         format!("Referenced resource '{to}' does not exist in template")
     };
