@@ -137,7 +137,13 @@ variables! {
     TERRAFORM = "FORMWORK_TERRAFORM", default "`tofu`, or else `terraform`, on the `PATH`", Public,
         "The program that [runs Terraform modules](terraform-modules.md).";
     NETRC = "NETRC", default "`~/.netrc`", Public,
-        "The file with the logins for the archives of Terraform modules.";
+        "The file with the logins for the archives of plugins and Terraform modules.";
+    GH_TOKEN = "GH_TOKEN", default "none", Secret,
+        "The token with which `plugin install` gets a [private release](../how-to/plugins.md#a-private-plugin) from GitHub's API.";
+    GITHUB_SERVER_URL = "GITHUB_SERVER_URL", default "`https://github.com`", Public,
+        "The site of such releases. It counts only together with `GITHUB_API_URL`.";
+    GITHUB_API_URL = "GITHUB_API_URL", default "`https://api.github.com`", Public,
+        "The API of that site, which alone gets the token.";
     TF_CLI_CONFIG_FILE = "TF_CLI_CONFIG_FILE", default "`~/.tofurc`, `~/.terraformrc` or `$XDG_CONFIG_HOME/opentofu/tofurc`", Public,
         "Terraform's or OpenTofu's CLI configuration, whose mirrors and tokens `formwork provider` uses.";
     TF_PLUGIN_CACHE_DIR = "TF_PLUGIN_CACHE_DIR", default "none", Public,

@@ -45,6 +45,7 @@ mod mcp;
 mod module;
 mod names;
 mod nearby;
+mod netrc;
 mod output;
 mod parameter_warnings;
 mod pkl;

@@ -209,8 +209,8 @@ fn download_hint(failure: &DownloadFailure) -> &'static str {
             "set `SSL_CERT_FILE` to the PEM file of the authority that signed the server's certificate"
         }
         DownloadFailure::Status(status) if status.is_client_error() => {
-            "check the URL. If the server needs a login, run `formwork plugin install` with a URL that has one, or \
-             with the path of the downloaded archive"
+            "check the URL. For a private release on GitHub, set `GH_TOKEN`. For another server that needs a login, put \
+             that into `~/.netrc`"
         }
         _ => "try again, or download the archive yourself and run `formwork plugin install FILE`",
     }

@@ -1,13 +1,13 @@
 //! Requests to registries and network mirrors.
 
 use crate::credentials::Endpoint;
-use crate::{Address, InstallError, Netrc, Patience};
+use crate::{Address, InstallError, Patience};
 use formwork_http::header::{
     ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, HeaderMap, HeaderName,
 };
 use formwork_http::header::{HeaderValue, LOCATION, RETRY_AFTER};
 use formwork_http::{
-    Client, DownloadError, DownloadFailure, Limits, MAX_REDIRECTS, Method, Request, StatusCode, Url,
+    Client, DownloadError, DownloadFailure, Limits, MAX_REDIRECTS, Method, Netrc, Request, StatusCode, Url,
 };
 use formwork_secret::Secret;
 use serde::de::DeserializeOwned;

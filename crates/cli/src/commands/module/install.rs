@@ -1,12 +1,13 @@
 //! Installs one Terraform module, and works out its entry for the lock file.
 
 use crate::args::ProviderSources;
+use crate::commands::netrc;
 use crate::commands::provider;
 use crate::error::{CommandError, ModuleError, ProviderError};
 use crate::ui::say;
 use formwork_client::error::SchemaError;
 use formwork_client::project::modules::{self, LockedFiles, LockedModule};
-use formwork_config::{DataDir, Environment, name};
+use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
 use formwork_hcl::{Output, Variable};
 use formwork_http::parse_url;
@@ -14,7 +15,7 @@ use formwork_module_install::{
     Bundle, Fetcher, ModuleError as Cause, Origin, Source, Store, relative_source,
 };
 use formwork_plugin_terraform::module::manifest::RequiredProvider;
-use formwork_provider_install::{DEFAULT_HOST, Netrc, Source as ProviderSource};
+use formwork_provider_install::{DEFAULT_HOST, Source as ProviderSource};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -92,24 +93,13 @@ impl ModuleRequest {
         let first = registry.clone().or_else(|| parse_url(&format!("https://{host}")));
         let environment = Environment::from_process();
         let mut web = provider::web(first.map(ProviderSource::Registry).as_slice(), &environment);
-        web.netrc = netrc(&environment);
+        web.netrc = netrc::read(&environment);
         let LockedModule { resolved: pins, packages: checksums, .. } =
             self.locked.clone().unwrap_or_default();
         let locked = self.locked.as_ref().map(|entry| entry.checksum.clone());
         let fetcher = Fetcher { web, registry, pins, checksums, locked, ..Fetcher::default() };
         Ok(fetcher.bundle(&self.project, text, self.version.as_deref()).await.map_err(ModuleError::from)?)
     }
-}
-
-/// The logins in the user's `.netrc`, for downloading archives. An unreadable file gives a warning and none.
-pub(crate) fn netrc(environment: &Environment) -> Netrc {
-    let path = environment.path(name::NETRC).or_else(|| Some(environment.path(name::HOME)?.join(".netrc")));
-    let Some(path) = path.filter(|path| path.is_file()) else { return Netrc::default() };
-    Netrc::read(&path).unwrap_or_else(|error| {
-        let path = clean(&path.to_string_lossy());
-        say(format_args!("warning: cannot read `{path}`, so its logins are not used: {error}"));
-        Netrc::default()
-    })
 }
 
 pub(super) fn without_query(source: &str) -> &str {

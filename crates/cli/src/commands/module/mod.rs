@@ -3,7 +3,7 @@
 mod install;
 mod report;
 
-pub(crate) use install::{AddedModule, ModuleRequest, ensure, netrc};
+pub(crate) use install::{AddedModule, ModuleRequest, ensure};
 
 use super::project;
 use super::provider::{self, CurrentProject};

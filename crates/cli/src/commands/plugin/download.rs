@@ -1,16 +1,18 @@
 //! Downloads the archive of a plugin over HTTPS.
 
+use crate::commands::netrc;
 use crate::error::PluginError;
 use crate::ui::say;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_config::Environment;
+use formwork_config::{Environment, name};
 use formwork_core_model::sha256_hex;
 use formwork_diagnostics::clean;
-use formwork_http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
-use formwork_http::{Client, DownloadFailure, Limits, Roots, Url, parse_url};
+use formwork_http::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue};
+use formwork_http::{Client, DownloadFailure, Limits, Roots, StatusCode, Url, parse_url};
 use formwork_plugin_host::{PublishedArchive, PublishedArchives, Release, this_platform};
 use percent_encoding::percent_decode_str;
+use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -67,9 +69,7 @@ impl Address {
             return None;
         }
         let login: Vec<u8> = percent_decode_str(&format!("{}:{password}", self.0.username())).collect();
-        let mut value = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(login))).ok()?;
-        value.set_sensitive(true);
-        Some(value)
+        authorization("Basic", &STANDARD.encode(login))
     }
 
     /// The release that its file's name belongs to, and the file's platform if it is an archive.
@@ -86,23 +86,77 @@ impl Address {
         Self(url)
     }
 
-    /// Downloads the file. Redirects are followed, but never to `http:`, and the login goes to no other server.
-    async fn get(&self, allowed: FileLimits) -> Result<Vec<u8>, PluginError> {
-        let proxies = formwork_client::settings::proxies(&Environment::from_process()).except_loopback();
-        let limits = Limits { deadline: Instant::now() + allowed.time, max_body: allowed.size };
-        let headers = |url: &Url| {
-            let mut headers = HeaderMap::new();
-            if let Some(login) = self.login().filter(|_| url.origin() == self.0.origin()) {
-                headers.insert(AUTHORIZATION, login);
-            }
-            headers
+    /// For a file of a release on GitHub: the API's addresses of the release and of its repository's assets, and the file's name.
+    fn in_github_api(&self, environment: &Environment) -> Option<(Url, String, String)> {
+        let (site, api) =
+            match [name::GITHUB_SERVER_URL, name::GITHUB_API_URL].map(|name| environment.text(name)) {
+                [Ok(Some(site)), Ok(Some(api))] => (site.trim_end_matches('/'), api.trim_end_matches('/')),
+                _ => ("https://github.com", "https://api.github.com"),
+            };
+        let public = self.public();
+        let (directory, file) = public.strip_prefix(&format!("{site}/"))?.rsplit_once('/')?;
+        let (repository, release) = match directory.split_once("/releases/download/") {
+            Some((repository, tag)) => (repository, format!("tags/{tag}")),
+            None => (directory.strip_suffix("/releases/latest/download")?, "latest".to_owned()),
         };
-        let client = Client::new(proxies, Roots::default());
-        match client.download(self.0.clone(), limits, headers, |_| None).await {
-            Ok(bytes) => Ok(bytes.into()),
-            Err(error) => Err(PluginError::Download { url: self.public(), source: redacted(error.failure) }),
-        }
+        let releases = format!("{api}/repos/{repository}/releases");
+        let file = percent_decode_str(file).decode_utf8_lossy().into_owned();
+        Some((Self::parse(&format!("{releases}/{release}")).ok()?.0, format!("{releases}/assets"), file))
     }
+
+    /// Downloads a file of a private release, which GitHub serves only through its API. `None` for any other file, and
+    /// without a token.
+    async fn get_from_github(
+        &self,
+        environment: &Environment,
+        allowed: FileLimits,
+    ) -> Option<Result<Vec<u8>, DownloadFailure>> {
+        let (release, assets, file) = self.in_github_api(environment)?;
+        let token = authorization("Bearer", environment.secret(name::GH_TOKEN)?.expose().trim())?;
+        let mut headers = HeaderMap::from_iter([(AUTHORIZATION, token)]);
+        let release: Value = match fetch(&release, &headers, SUMS).await {
+            Ok(bytes) => serde_json::from_slice(&bytes).ok()?,
+            failed => return Some(failed),
+        };
+        let id = release["assets"].as_array()?.iter().find(|asset| asset["name"] == file)?["id"].as_u64()?;
+        headers.insert(ACCEPT, HeaderValue::from_static("application/octet-stream"));
+        Some(fetch(&parse_url(&format!("{assets}/{id}"))?, &headers, allowed).await)
+    }
+
+    /// Downloads the file, with its own login or else that of `.netrc`.
+    async fn get(&self, allowed: FileLimits) -> Result<Vec<u8>, PluginError> {
+        let environment = Environment::from_process();
+        let login = self
+            .login()
+            .or_else(|| authorization("Basic", netrc::read(&environment).login(&self.0)?.expose()));
+        let headers = login.map(|login| (AUTHORIZATION, login)).into_iter().collect();
+        let mut fetched = fetch(&self.0, &headers, allowed).await;
+        // The token is tried second, so that an expired one does not keep anybody from a public release.
+        if matches!(fetched, Err(DownloadFailure::Status(StatusCode::NOT_FOUND))) {
+            fetched = self.get_from_github(&environment, allowed).await.unwrap_or(fetched);
+        }
+        fetched.map_err(|failure| PluginError::Download { url: self.public(), source: redacted(failure) })
+    }
+}
+
+/// A value for the header `Authorization`.
+fn authorization(scheme: &str, credentials: &str) -> Option<HeaderValue> {
+    let mut value = HeaderValue::from_str(&format!("{scheme} {credentials}")).ok()?;
+    value.set_sensitive(true);
+    Some(value)
+}
+
+/// Gets the body at a URL. Redirects are followed, but never to `http:`, and the headers go to no other server.
+async fn fetch(url: &Url, headers: &HeaderMap, allowed: FileLimits) -> Result<Vec<u8>, DownloadFailure> {
+    let proxies = formwork_client::settings::proxies(&Environment::from_process()).except_loopback();
+    let limits = Limits { deadline: Instant::now() + allowed.time, max_body: allowed.size };
+    let headers = |next: &Url| if next.origin() == url.origin() { headers.clone() } else { HeaderMap::new() };
+    let client = Client::new(proxies, Roots::default());
+    client
+        .download(url.clone(), limits, headers, |_| None)
+        .await
+        .map(Vec::from)
+        .map_err(|error| error.failure)
 }
 
 /// The failure without the query or login of a redirect's target.

@@ -12,7 +12,7 @@ pub(super) use formwork_client::variable_text::automatic_files;
 pub(super) use providers::{follow_roots, missing_providers, prepare};
 pub(super) use saved_plan::{check_checkout, check_checkout_of_review, note_saving};
 
-use super::{module, provider};
+use super::{netrc, provider};
 use crate::error::{CommandError, ModuleError};
 use crate::ui::notice;
 use formwork_client::forma::all::listed_files;
@@ -89,7 +89,7 @@ impl Root {
         let registry = registry.and_then(parse_url);
         let first = registry.clone().or_else(|| parse_url(&format!("https://{DEFAULT_HOST}")));
         let mut web = provider::web(first.map(Source::Registry).as_slice(), &environment);
-        web.netrc = module::netrc(&environment);
+        web.netrc = netrc::read(&environment);
         let fetcher = Fetcher { web, registry, ..Fetcher::default() };
         Ok(fetcher.bundle_root(&self.project, &self.source, options).await?)
     }

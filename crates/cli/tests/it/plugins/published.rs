@@ -292,6 +292,58 @@ fn no_command_of_a_project_starts_a_changed_program() {
 }
 
 #[test]
+fn a_locked_install_sends_the_login_of_netrc_only_to_its_server() {
+    let publisher = Publisher::new();
+    let user = publisher.user();
+    in_project(&user, &["plugin", "install", &publisher.publish("0.1.0", "first", &[&this_platform()])]).ok();
+    let clone = publisher.machine();
+    pull(&user, &clone);
+    let host = publisher.site.url().trim_start_matches("https://");
+    clone.write(".netrc", format!("machine {host} login me password hidden\n"));
+    publisher.site.take_requests();
+    in_project(&clone, &["plugin", "install"]).ok();
+    assert_eq!(publisher.site.requests()[0].header("authorization"), Some("Basic bWU6aGlkZGVu"));
+    assert!(publisher.storage.requests().iter().all(|request| request.header("authorization").is_none()));
+}
+
+#[test]
+fn a_private_release_comes_from_the_api_of_github_which_alone_gets_the_token() {
+    let publisher = Publisher::new();
+    publisher.publish("0.1.0", "first", &[&this_platform()]);
+    let files = ["notes_0.1.0_SHA256SUMS".to_owned(), format!("notes_0.1.0_{}.tar.gz", this_platform())];
+    let site = Server::answering_tls(&publisher.certificate, |_| Response::new(404, ""));
+    let storage = publisher.storage.url().to_owned();
+    let api = Server::answering_tls(&publisher.certificate, move |request| {
+        let wants_bytes = request.header("accept") == Some("application/octet-stream");
+        match request.target().trim_start_matches("/repos/acme/notes/releases/").split_once('/') {
+            _ if request.header("authorization") != Some("Bearer hidden") => Response::new(401, ""),
+            Some(("tags", "v0.1.0")) => {
+                let assets = [0, 1].map(|id| json!({ "id": id, "name": files[id] }));
+                Response::json(json!({ "assets": assets }).to_string())
+            }
+            Some(("assets", id)) if wants_bytes => {
+                Response::redirect(302, &format!("{storage}/{}", files[usize::from(id == "1")]))
+            }
+            _ => Response::new(404, ""),
+        }
+    });
+    let [mut user, mut clone] = [publisher.user(), publisher.machine()];
+    for home in [&mut user, &mut clone] {
+        home.set("GITHUB_SERVER_URL", site.url().to_owned());
+        home.set("GITHUB_API_URL", api.url().to_owned());
+        home.set("GH_TOKEN", "hidden".to_owned());
+    }
+    let url = site.at("/acme/notes/releases/download/v0.1.0/notes_0.1.0_SHA256SUMS");
+    let shown = in_project(&user, &["plugin", "install", &url]).ok().shown() + &entry(&user).to_string();
+    assert!(!shown.contains("hidden") && !shown.contains(api.url()), "{shown}");
+    pull(&user, &clone);
+    in_project(&clone, &["plugin", "install"]).ok();
+    assert!(clone.data().join("plugins/notes/v0.1.0").is_dir());
+    let others = [site.requests(), publisher.storage.requests()].concat();
+    assert!(others.iter().all(|request| request.header("authorization").is_none()));
+}
+
+#[test]
 fn a_login_goes_only_to_its_server_and_no_secret_of_a_url_is_kept_or_shown() {
     let publisher = Publisher::new();
     let url = publisher.publish("0.1.0", "first", &[&this_platform()]);

@@ -2,9 +2,9 @@
 
 use crate::remote::{commit, fetch, registry, serve_repository, through, zipped};
 use crate::{directory, variables};
+use formwork_http::Netrc;
 use formwork_http::{Client, Proxies, Roots};
 use formwork_module_install::{Fetcher, ModuleError};
-use formwork_provider_install::Netrc;
 use formwork_rig::has_programs;
 use formwork_secret::Secret;
 use formwork_test_server::{Certificate, Response, Server};

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_http::Url;
 use formwork_secret::Secret;
+use reqwest::Url;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -52,7 +52,7 @@ impl Netrc {
     }
 
     /// The login for a URL's host and port. As in Terraform, an entry without a port is for the default port only.
-    pub(crate) fn login(&self, url: &Url) -> Option<&Secret<String>> {
+    pub fn login(&self, url: &Url) -> Option<&Secret<String>> {
         let host = url.host_str()?;
         let with_port = self.0.get(&format!("{host}:{}", url.port_or_known_default()?));
         if url.port().is_some() { with_port } else { with_port.or_else(|| self.0.get(host)) }
