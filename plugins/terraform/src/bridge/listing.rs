@@ -86,8 +86,12 @@ impl Bridge {
         request: &ListRequest,
         identities: &mut Vec<Value>,
     ) -> Result<(), Failure> {
+        let arguments = serde_json::json!(given_arguments(request));
+        if FACTS.listed_by_parent.has(&session.kind.name) {
+            identities.push(session.parse_identity(&arguments)?);
+            return Ok(());
+        }
         if let Some(fact) = FACTS.listed_by_data_source.for_type(&session.kind.name) {
-            let arguments = serde_json::json!(given_arguments(request));
             let elements =
                 self.read_elements(&fact.data_source, &fact.attribute, request, &arguments).await?;
             identities.extend(identities_of(session, fact, &elements, arguments).await?);

@@ -7,7 +7,9 @@ use super::read_back::as_written;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files;
+use crate::naming::TypeKind;
 use crate::object::{Object, StoredObject, identity_id};
+use crate::type_facts::FACTS;
 use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
 use crate::value::properties::{View, render};
@@ -54,7 +56,20 @@ impl Bridge {
             });
             (earlier, fresh)
         } else {
-            (Object::default(), session.find(&request.native_id, None).await?)
+            let found = session.find(&request.native_id, None).await?;
+            if found.is_none()
+                && let Some(fact) = FACTS.missing_if_denied.for_type(&session.kind.name)
+                && let Some(entry) = self.0.installed.provider_entry(TypeKind::Resource, &fact.witness)
+            {
+                session.kind = self.kind(&entry.names.type_name.as_str().into())?;
+                if session.find(&request.native_id, None).await?.is_some() {
+                    return Err(Failure::rejected(format!(
+                        "`{}` exists, but cannot be read",
+                        request.native_id
+                    )));
+                }
+            }
+            (Object::default(), found)
         };
         let Some(fresh) = fresh else { return Ok(None) };
         // Keep the stored spelling of equivalent values and tags, so that they are not reported as drift.

@@ -195,7 +195,7 @@ impl ProviderSession {
     }
 
     /// Converts an identity from JSON. Fails if the type has none, or a part that an import requires is missing.
-    fn parse_identity(&self, json: &Json) -> Result<Value, Failure> {
+    pub(crate) fn parse_identity(&self, json: &Json) -> Result<Value, Failure> {
         let name = &self.kind.name;
         let Some(schema) = &self.kind.schema.identity else {
             return Err(Failure::rejected(format!("`{name}` has no identity; import it by its id")));
@@ -236,14 +236,11 @@ impl ProviderSession {
                 }
             }
         }
+        let most = FACTS.list_limits.for_type(&self.kind.name).map_or(MAX_LISTED + 1, |limit| limit.most);
         let request = ListRequest {
             type_name: self.kind.name.clone(),
             config: Some(encode(&config, &block.value_type())),
-            limit: FACTS
-                .list_limits
-                .for_type(&self.kind.name)
-                .map_or(MAX_LISTED + 1, |limit| limit.most)
-                .into(),
+            limit: most.into(),
         };
         let mut events: Vec<ListEvent> = Vec::new();
         let ended =
@@ -261,6 +258,9 @@ impl ProviderSession {
             }
             checked?;
             identities.push(self.receive_identity(Method::List, event.identity.as_ref(), &Value::Null)?);
+        }
+        if identities.len() - earlier >= most as usize {
+            return Err(Failure::rejected(format!("the provider lists only the first {most} objects")));
         }
         ended.map_err(|error| self.answers().broken(&error))
     }

@@ -44,6 +44,12 @@ pub(crate) struct ListLimit {
 }
 
 #[derive(Deserialize)]
+pub(crate) struct Witness {
+    /// A type with the same identity, whose read does fail.
+    pub(crate) witness: String,
+}
+
+#[derive(Deserialize)]
 pub(super) struct AccountLimit {
     per_second: u64,
     /// The requests of one read.
@@ -87,7 +93,6 @@ pub(super) fn add(hints: &mut DiscoveryHints, prefix: &str, namespace: &str) {
     hints.also_listed.extend(FACTS.list_arguments.types().filter(is_own).map(name_of));
     hints.on_request.extend(FACTS.scanned_on_request.types().filter(is_own).map(name_of));
     hints.omit_unreadable.extend(FACTS.lists_without_unreadable.types().filter(is_own).map(name_of));
-    hints.list_limits.extend(FACTS.list_limits.by_type(prefix, namespace, |limit| limit.most as usize));
     let read_millis = |limit: &AccountLimit| limit.requests * 1000 / limit.per_second;
     hints.read_millis.extend(FACTS.account_limits.by_type(prefix, namespace, read_millis));
     hints.hidden_by.extend(FACTS.hiding_settings.by_type(prefix, namespace, Clone::clone));

@@ -34,10 +34,14 @@ pub(crate) struct TypeFacts {
     pub(crate) list_arguments: Section<discovery::ListArgument>,
     /// The types whose objects are listed with a data source, in place of their own list.
     pub(crate) listed_by_data_source: Section<ListingDataSource>,
+    /// The types whose only object in a parent has the list's arguments as its identity. A read shows whether it exists.
+    pub(crate) listed_by_parent: Section,
     /// The lists that take their limit as the size of their only page.
     pub(crate) list_limits: Section<discovery::ListLimit>,
     /// The lists that omit an object which they cannot read.
     lists_without_unreadable: Section,
+    /// The types whose reads report an object that they may not read as gone.
+    pub(crate) missing_if_denied: Section<discovery::Witness>,
     /// The rate limits that all clients of an account share.
     account_limits: Section<discovery::AccountLimit>,
     /// The provider's settings with which a list finds nothing.

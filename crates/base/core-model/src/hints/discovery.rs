@@ -23,8 +23,6 @@ pub struct DiscoveryHints {
     /// The types beside whose objects a plugin looks for those that it cannot manage. It lists them under the name
     /// [`UNSUPPORTED`](crate::reserved::UNSUPPORTED).
     pub reports_unsupported: BTreeSet<TypeName>,
-    /// The types whose lists stop, without an error, at this many objects. For a part, its parent's objects count.
-    pub list_limits: BTreeMap<TypeName, usize>,
     /// The types whose lists omit, without an error, an object that cannot be read.
     pub omit_unreadable: BTreeSet<TypeName>,
     /// For how many milliseconds one read of a type uses up a rate limit that the whole account shares.

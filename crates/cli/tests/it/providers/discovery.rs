@@ -100,9 +100,10 @@ const GROUP: &str = r#"new group.Group {
   }
   new formae.Stack"#;
 
-const BY_HAND: &str = "aws('s3').create_bucket(Bucket='shop-assets')
-aws('ssm').put_parameter(Name='/shop/key', Type='SecureString', Value='canary')
-aws('ec2').authorize_security_group_ingress(GroupName='web', IpProtocol='tcp', FromPort=22, ToPort=22, CidrIp='192.0.2.0/24')
+const BY_HAND: &str = "region = 'eu-central-1'
+aws('s3', region).create_bucket(Bucket='shop-assets', CreateBucketConfiguration=dict(LocationConstraint=region))
+aws('ssm', region).put_parameter(Name='/shop/key', Type='SecureString', Value='canary')
+aws('ec2', region).authorize_security_group_ingress(GroupName='web', IpProtocol='tcp', FromPort=22, ToPort=22, CidrIp='192.0.2.0/24')
 zone = aws('route53').create_hosted_zone(Name='shop.test', CallerReference='a')['HostedZone']['Id']
 record = dict(Name='www.shop.test', Type='A', TTL=60, ResourceRecords=[dict(Value='192.0.2.1')])
 aws('route53').change_resource_record_sets(HostedZoneId=zone, ChangeBatch=dict(Changes=[dict(Action='CREATE', ResourceRecordSet=record)]))";
@@ -117,6 +118,8 @@ fn a_whole_scan_of_a_member_account_succeeds_decrypts_nothing_and_says_what_it_c
     let forma = forma_at(&moto, "skipRequestingAccountId = true; skipCredentialsValidation = true")
         .replace("forma {", "import \"@tfaws/security/group.pkl\"\nforma {")
         .replace("new formae.Stack", GROUP);
+    // That region has neither WorkMail nor directory buckets.
+    let forma = forma.replace("us-east-1", "eu-central-1");
     project.declare(&forma).unwrap();
     assert!(failure("discover").contains("no target has been applied"));
     run("apply --yes");

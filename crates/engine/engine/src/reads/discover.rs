@@ -406,7 +406,6 @@ impl DiscoveryRun<'_> {
             return Ok(());
         }
         let list_failure = list_error.map(|error| error.failure(&self.config.redactor));
-        let list_failure = list_failure.or_else(|| self.limit_failure(type_name, listed.len()));
         if list_failure.is_none() {
             scan.add_unlisted(&mut listed);
         }
@@ -437,17 +436,6 @@ impl DiscoveryRun<'_> {
             self.discovery.unsupported = self.list_unsupported(&*plugin, &*rules).await?;
         }
         Ok(())
-    }
-
-    /// The failure of a list of `count` objects that has reached its provider's limit, and so may lack some.
-    fn limit_failure(&self, type_name: &TypeName, count: usize) -> Option<Failure> {
-        let most = *self.hints.list_limits.get(type_name)?;
-        let (counted, count) = match self.hints.parts.get(type_name) {
-            Some(part) => (&part.parent, self.parents[&part.parent].objects.len()),
-            None => (type_name, count),
-        };
-        let message = format!("the provider looks at only the first {most} objects of `{counted}`");
-        (count >= most).then(|| Failure::new(ErrorCode::ListIncomplete, message))
     }
 
     /// Asks a plugin for the objects that it cannot manage.

@@ -22,6 +22,8 @@ const LISTING_MILLIS: u64 = 30 * 60 * 1000;
 const MAX_FAILURES: usize = 32;
 /// The number of reads under way, which is the most that background work gets at any target.
 const PARALLEL: usize = 32;
+/// The same for paced reads. More could pile up during a stall, and then exceed the limit together.
+const PARALLEL_IF_PACED: usize = 2;
 /// The percentage of an account-wide rate limit that a scan uses if someone waits for it.
 const REQUESTED_PERCENT: u64 = 80;
 /// The percentage that a server's regular scan uses.
@@ -169,7 +171,7 @@ impl TypeScan<'_> {
                 parent,
             }))
         });
-        let mut reads = reads.buffered(PARALLEL);
+        let mut reads = reads.buffered(if read_pause > 0 { PARALLEL_IF_PACED } else { PARALLEL });
         let mut known = BTreeSet::new();
         let mut seen = Vec::new();
         let mut failed = None;

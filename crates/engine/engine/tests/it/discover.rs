@@ -280,7 +280,7 @@ async fn ten_times_the_objects_take_ten_times_the_calls_and_each_shows_in_the_pr
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_that_fails_or_reaches_its_limit_is_incomplete_and_keeps_what_it_got() {
+async fn a_list_that_fails_halfway_is_incomplete_and_keeps_what_it_got() {
     let plugin = cloud(&buckets());
     plugin.cloud().on_list = Some(Box::new(|request| {
         request
@@ -290,13 +290,6 @@ async fn a_list_that_fails_or_reaches_its_limit_is_incomplete_and_keeps_what_it_
     }));
     let found = discover(plugin, &[BUCKET], &[]).await;
     assert_eq!((labels(&found), &*found.left_out[0].failure.message), (vec!["logs", "pictures"], "denied"));
-
-    for (most, incomplete) in [(4, 1), (5, 0)] {
-        let hints =
-            DiscoveryHints { list_limits: [(BUCKET.into(), most)].into(), ..DiscoveryHints::default() };
-        let found = scan(cloud(&buckets()), request(&[BUCKET], &[]), hints).await;
-        assert_eq!((found.found.len(), found.left_out.len()), (3, incomplete));
-    }
 }
 
 #[tokio::test(start_paused = true)]
