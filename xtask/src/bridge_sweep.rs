@@ -15,6 +15,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         each: 20,
         latency: Duration::from_millis(250),
         parallelism: NonZeroU16::new(64),
+        is_throttled: true,
     };
     let mut bin = None;
     let number = |text: &str| text.parse::<u64>().map_err(|_| TaskError::Usage);

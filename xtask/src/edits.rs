@@ -161,7 +161,7 @@ fn with_servers<T>(
             play(Servers::Postgres(servers.each_ref().map(TestPostgres::directory)))
         }
         Backend::Kubernetes => play(Servers::Kubernetes([&Cluster::start(34)?, &Cluster::start(30)?])),
-        Backend::Aws => play(Servers::Aws([&Moto::start()?, &Moto::start()?])),
+        Backend::Aws => play(Servers::Aws([&Moto::throttled()?, &Moto::throttled()?])),
     }
 }
 

@@ -39,12 +39,14 @@ pub struct BridgeSweep {
     /// The `--parallelism` of every other round, which starts that high even on a busy machine. Its first kill
     /// waits until `each` requests are in flight.
     pub parallelism: Option<NonZeroU16>,
+    /// Whether the emulator enforces AWS's rate limits.
+    pub is_throttled: bool,
 }
 
 /// Runs a sweep, and returns the most requests that were in flight at a kill. `report` gets a line for each round.
 pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) -> Result<usize, RigError> {
-    let BridgeSweep { kills, seed, each, latency, parallelism } = sweep;
-    let moto = Moto::start()?;
+    let BridgeSweep { kills, seed, each, latency, parallelism, is_throttled } = sweep;
+    let moto = if is_throttled { Moto::throttled()? } else { Moto::start()? };
     let delay = Delay::start(moto.port(), latency)?;
     let mut variables = moto.variables().to_vec();
     variables.push(("AWS_ENDPOINT_URL", delay.url()));

@@ -108,7 +108,7 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let mut emulators = Vec::new();
     if !is_quick {
         for _ in 0..journey.emulators {
-            emulators.push(Moto::start()?);
+            emulators.push(Moto::throttled()?);
         }
     }
     for emulator in &emulators {

@@ -52,7 +52,7 @@ impl Store {
         Some(match name {
             "cluster" => Cluster::start(MINOR).map(Self::Cluster).map_err(io::Error::other),
             "file" => tempfile::tempdir().map(Self::File),
-            "secrets-manager" => Moto::start().map(Self::SecretsManager).map_err(io::Error::other),
+            "secrets-manager" => Moto::throttled().map(Self::SecretsManager).map_err(io::Error::other),
             _ => return None,
         })
     }

@@ -83,7 +83,7 @@ struct SpareEmulators(Mutex<Vec<[Moto; 2]>>);
 impl SpareEmulators {
     fn take(&self) -> Result<[Moto; 2], Error> {
         let spare = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        spare.map_or_else(|| Ok([Moto::start()?, Moto::start()?]), Ok)
+        spare.map_or_else(|| Ok([Moto::throttled()?, Moto::throttled()?]), Ok)
     }
 
     fn give_back(&self, emulators: Option<[Moto; 2]>) {

@@ -12,7 +12,7 @@ mod page;
 use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
-use formwork_rig::{Part, Terraform, TestPostgres, close_environment, copy_provider, has_programs, or_skip};
+use formwork_rig::{Moto, Terraform, TestPostgres, close_environment, copy_provider, has_programs, or_skip};
 use formwork_test_server::{RouterServer, free_port};
 use page::Page;
 use std::collections::BTreeSet;
@@ -114,7 +114,7 @@ fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
     let mut path = vec![home.to_owned()];
     let mut needs: Vec<&str> = page.needs.iter().map(String::as_str).collect();
     if page.script.contains(EMULATOR) {
-        path.push(or_skip(Part::Moto.locate())?.join("bin"));
+        path.extend(or_skip(Moto::search_path())?);
         needs.push(AWS_PROVIDER);
     }
     if let Some(server) = site.postgres {

@@ -291,6 +291,13 @@ forma {
 
 #[test]
 fn killing_an_apply_doubles_and_orphans_nothing() {
-    let sweep = BridgeSweep { kills: 3, seed: 1, each: 4, latency: Duration::ZERO, parallelism: None };
+    let sweep = BridgeSweep {
+        kills: 3,
+        seed: 1,
+        each: 4,
+        latency: Duration::ZERO,
+        parallelism: None,
+        is_throttled: false,
+    };
     or_skip(sweep_bridge(Path::new(FORMWORK), sweep, &|line| println!("{line}")));
 }

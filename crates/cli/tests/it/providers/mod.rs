@@ -39,6 +39,8 @@ mod same_name;
 #[cfg(feature = "terraform")]
 mod shared_places;
 #[cfg(feature = "terraform")]
+mod strict_front;
+#[cfg(feature = "terraform")]
 mod terraform_import;
 #[cfg(feature = "terraform")]
 mod uploads;

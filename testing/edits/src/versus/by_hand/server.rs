@@ -46,7 +46,7 @@ impl Server {
             }
             "vault" => Self::Vault(Vault::start()?),
             "kubernetes" => Self::Kubernetes(Cluster::start(MINOR)?),
-            "aws" => Self::Aws(Moto::start()?),
+            "aws" => Self::Aws(Moto::throttled()?),
             _ => return Err(format!("there is no back end `{back_end}`").into()),
         })
     }
