@@ -1,10 +1,10 @@
-"""Fills an emulated AWS account through the SDK, with two applications and some objects that belong to neither."""
+"""Fills an emulated AWS account through the SDK, with an application in each of two regions, and objects that belong to neither."""
 
 import io
 import json
 import zipfile
 
-from account_listing import Account
+from account_listing import REGIONS, Account
 
 PARAMETER_VALUE = "ordinary-setting"
 EVERYWHERE = "0.0.0.0/0"
@@ -23,6 +23,7 @@ class Application:
 
     def __init__(self, account: Account, name: str):
         self.aws = account.client
+        self.region = account.region
         self.name = name
         self.tags = [{"Key": "app", "Value": name}]
 
@@ -42,7 +43,7 @@ class Application:
         ec2.create_route(RouteTableId=table, DestinationCidrBlock=EVERYWHERE, GatewayId=gateway)
         subnets = []
         for number, zone in enumerate("ab"):
-            made = ec2.create_subnet(VpcId=vpc, CidrBlock=f"{prefix}.{number}.0/24", AvailabilityZone=f"us-east-1{zone}")
+            made = ec2.create_subnet(VpcId=vpc, CidrBlock=f"{prefix}.{number}.0/24", AvailabilityZone=f"{self.region}{zone}")
             subnets.append(self.named(made["Subnet"]["SubnetId"], f"subnet-{zone}"))
             ec2.associate_route_table(RouteTableId=table, SubnetId=subnets[-1])
         self.aws("rds").create_db_subnet_group(
@@ -68,7 +69,9 @@ class Application:
         bucket, role = f"{self.name}-uploads", f"{self.name}-server"
         files = f"arn:aws:s3:::{bucket}/*"
         made = iam.create_role(RoleName=role, AssumeRolePolicyDocument=trust("ec2"), Tags=self.tags)
-        s3.create_bucket(Bucket=bucket)
+        # S3 refuses the name of its first region.
+        location = {} if self.region == REGIONS[0] else {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
+        s3.create_bucket(Bucket=bucket, **location)
         s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": self.tags})
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
         reading = policy(Action="s3:GetObject", Resource=files, Principal={"AWS": made["Role"]["Arn"]})
@@ -95,7 +98,8 @@ class Application:
         key = kms.create_key(Description=f"{self.name}-key", KeyUsage="ENCRYPT_DECRYPT", Tags=tags)["KeyMetadata"]
         kms.create_alias(AliasName=f"alias/{self.name}", TargetKeyId=key["KeyId"])
         self.aws("secretsmanager").create_secret(Name=f"{self.name}-payments", KmsKeyId=key["Arn"], Tags=self.tags)
-        self.aws("ssm").put_parameter(Name=f"/{self.name}/theme", Type="String", Value=PARAMETER_VALUE, Tags=self.tags)
+        for name, kind in [("theme", "String"), ("licence", "SecureString")]:
+            self.aws("ssm").put_parameter(Name=f"/{self.name}/{name}", Type=kind, Value=PARAMETER_VALUE, Tags=self.tags)
 
     def monitoring(self) -> None:
         self.aws("logs").create_log_group(logGroupName=f"/{self.name}/api", tags={"app": self.name})
@@ -144,8 +148,9 @@ def untagged(account: Account) -> None:
 
 
 def fill(account: Account) -> None:
-    for name, prefix in [("shop", "10.1"), ("blog", "10.2")]:
-        application = Application(account, name)
+    first, second = account.regions
+    for name, region, prefix in [("shop", first, "10.1"), ("blog", second, "10.2")]:
+        application = Application(region, name)
         application.firewall(application.network(prefix))
         application.storage()
         application.settings()

@@ -2,6 +2,8 @@
 
 import functools
 import json
+import urllib.parse
+import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -9,11 +11,18 @@ from typing import Any
 import boto3
 import jmespath
 
+# The second has no WorkMail, Clean Rooms, AppFlow or directory buckets.
+REGIONS = ("us-east-1", "ap-northeast-3")
+# Every region lists the same objects of these types.
+GLOBAL = ("Iam::", "Route53::", "S3::")
+
 
 @dataclass
 class Object:
     kind: str
     """Its type in Formwork, after `TFAWS::`."""
+    region: str
+    """The region that has listed it."""
     ids: list[str]
     """The texts that identify it among the objects of its type."""
     values: Any
@@ -135,8 +144,9 @@ def canonical(value: Any) -> Any:
 
 
 class Account:
-    def __init__(self, url: str, key: str = "test"):
+    def __init__(self, url: str, key: str = "test", region: str = REGIONS[0]):
         """The emulator takes the account from the access key."""
+        self.url, self.key, self.region = url, key, region
         # For S3 Control the provider puts the account id before the host, and that name must not be looked up.
         self.variables = {
             "AWS_ENDPOINT_URL": url,
@@ -144,13 +154,34 @@ class Account:
             "AWS_ACCESS_KEY_ID": key,
             "AWS_SECRET_ACCESS_KEY": "test",
         }
-        session = boto3.Session(key, "test", region_name="us-east-1")
+        session = boto3.Session(key, "test", region_name=region)
         self.client = functools.cache(lambda service: session.client(service, endpoint_url=url))
+
+    @functools.cached_property
+    def regions(self) -> list[Account]:
+        """The same account, with clients of each of `REGIONS`."""
+        return [self if region == self.region else Account(self.url, self.key, region) for region in REGIONS]
+
+    def assume(self, role: str) -> Account:
+        """Takes the ARN of a role, which need not exist."""
+        session = self.client("sts").assume_role(RoleArn=role, RoleSessionName="journey")
+        return Account(self.url, session["Credentials"]["AccessKeyId"])
+
+    def count(self, outcome: str, call: str = "*") -> int:
+        """Asks the emulator's front for a number of calls so far. Those of this SDK are left out."""
+        query = urllib.parse.urlencode({"outcome": outcome, "call": call})
+        with urllib.request.urlopen(f"{self.url}/moto-api/count?{query}") as response:
+            return int(response.read())
 
     def objects(self) -> list[Object]:
         """All objects of `KINDS`, apart from those that AWS itself creates."""
+        return [item for region in self.regions for item in region.objects_of_region()]
+
+    def objects_of_region(self) -> list[Object]:
         found: list[Object] = []
         for kind in KINDS:
+            if kind.name.startswith(GLOBAL) and self.region != REGIONS[0]:
+                continue
             if not kind.parent:
                 found.extend(self.items(kind, [], {}))
                 continue
@@ -164,7 +195,7 @@ class Account:
         answer = getattr(self.client(service), method)(**parameters)
         for own, *values in jmespath.search(f"{kind.path} | [*].[{kind.fields}]", answer):
             ids = [*parents, own.removeprefix("/hostedzone/").removesuffix(".")]
-            yield Object(kind.name, ids, values + self.details(kind.name, ids))
+            yield Object(kind.name, self.region, ids, values + self.details(kind.name, ids))
 
     def details(self, kind: str, ids: list[str]) -> list[Any]:
         """The values that a list leaves out."""
@@ -180,7 +211,8 @@ class Account:
                 table = self.client("dynamodb").describe_table(TableName=ids[0])["Table"]
                 return [table["KeySchema"], table["AttributeDefinitions"]]
             case "S3::Bucket":
-                return [self.client("s3").get_bucket_tagging(Bucket=ids[0])["TagSet"]]
+                s3 = self.client("s3")
+                return [s3.get_bucket_tagging(Bucket=ids[0])["TagSet"], s3.get_bucket_location(Bucket=ids[0])["LocationConstraint"]]
             case "Ssm::Parameter":
                 return [self.client("ssm").get_parameter(Name=ids[0])["Parameter"]["Value"]]
         return []
@@ -188,7 +220,7 @@ class Account:
     def listing(self) -> list[str]:
         """A line for each object. A link to an object of another account keeps its random id, and so differs."""
         objects = self.objects()
-        tags = self.client("ec2").describe_tags()["Tags"]
+        tags = [tag for region in self.regions for tag in region.client("ec2").describe_tags()["Tags"]]
         names = {tag["ResourceId"]: tag["Value"] for tag in tags if tag["Key"] == "Name"}
         for item in objects:
             if item.kind in ("Kms::Key", "Route53::Zone"):
@@ -200,7 +232,7 @@ class Account:
             text = json.dumps(item.ids + item.values)
             for identifier, name in names.items():
                 text = text.replace(identifier, f"<{name}>")
-            lines.append(f"{item.kind} {json.dumps([canonical(value) for value in json.loads(text)])}")
+            lines.append(f"{item.kind} {item.region} {json.dumps([canonical(value) for value in json.loads(text)])}")
         return sorted(lines)
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import account_by_hand
-from account_listing import Account
+from account_listing import REGIONS, Account
 from jobs import Job, Output, Team, play, require, require_same
 from postgres_server import Postgres
 
@@ -22,9 +22,9 @@ DRIFTED, CHANGES = 3, 10
 
 # Each stack is a project of its own, which takes the objects that the earlier ones have left.
 DATABASE_STACKS = {"database": "target:pg"}
-CLOUD_STACKS = {"shop": "tag:app=shop", "functions": "type:TFAWS::Lambda::*", "others": "target:aws"}
-# The emulator lists each ordinary bucket as a directory bucket too.
-UNMANAGED = "managed:false -type:TFAWS::S3::DirectoryBucket"
+CLOUD_STACKS = {"shop": "tag:app=shop", "functions": "type:TFAWS::Lambda::*", "others": "type:TFAWS::*"}
+# The emulator's front refuses the writes of this role.
+READ_ONLY = "arn:aws:iam::123456789012:role/read-only"
 # The provider has no list call for these.
 UNLISTABLE = ("Iam::Group", "Iam::InstanceProfile")
 
@@ -56,9 +56,16 @@ class Site:
         targets = f'new formae.Target {{ label = "pg"; config = new postgres.Config {{ {settings} }} }}\n'
         if self.account:
             imports += 'import "@tfaws/tfaws.pkl"\n'
-            # The provider would retry for many minutes what the emulator does not implement.
-            targets += 'new formae.Target { label = "aws"; config = new tfaws.Config { region = "us-east-1"; maxRetries = 1 } }\n'
+            for region in REGIONS:
+                config = f'new tfaws.Config {{ region = "{region}"; {addresses(self.account.url)} }}'
+                targets += f'new formae.Target {{ label = "{region}"; config = {config} }}\n'
         return f"{HEADER}{imports}forma {{\n{targets}}}\n"
+
+
+def addresses(url: str) -> str:
+    """The settings that keep a provider on the emulator. The proxies catch the services that are not named."""
+    endpoints = "; ".join(f'{service} = "{url}"' for service in ("ec2", "iam", "route53", "s3", "secretsmanager", "ssm", "sts"))
+    return f'skipMetadataApiCheck = "true"; httpProxy = "{url}"; httpsProxy = "{url}"; endpoints {{ new {{ {endpoints} }} }}'
 
 
 class Adoption:
@@ -76,8 +83,9 @@ class Adoption:
         self.expected = self.live.listing()
 
     @contextlib.contextmanager
-    def job(self, title: str, site: Site) -> Iterator[Job]:
-        with self.team.job(title, site.account.variables if site.account else {}) as job:
+    def job(self, title: str, site: Site, role: str = "") -> Iterator[Job]:
+        account = site.account.assume(role) if site.account and role else site.account
+        with self.team.job(title, account.variables if account else {}) as job:
             job.formwork(".", "configure", "--database", site.state)
             yield job
 
@@ -88,7 +96,7 @@ class Adoption:
         return job.formwork(stack, *words, "--var-file", file, codes=(code,), warns=warns)
 
     def discover(self) -> None:
-        with self.job("Declare the targets, and discover their objects", self.live) as job:
+        with self.job("Declare the targets, and discover their objects", self.live, READ_ONLY) as job:
             includes = ["--include", "postgres"]
             if self.live.account:
                 job.formwork(".", "provider", "add", "hashicorp/aws", "--mirror", self.team.options.mirror)
@@ -107,7 +115,7 @@ class Adoption:
     def adopt(self) -> None:
         with self.job("Extract each stack, and adopt it", self.live) as job:
             for stack, query in self.stacks.items():
-                written = job.formwork("targets", "extract", f"../{stack}", "--query", f"{UNMANAGED} {query}", "--stack", stack)
+                written = job.formwork("targets", "extract", f"../{stack}", "--query", f"managed:false {query}", "--stack", stack)
                 require("differs:" not in written.stderr, f"the code differs from the objects:\n{written.stderr}")
                 self.secrets[stack] = {
                     name: PASSWORD if "password" in name else account_by_hand.PARAMETER_VALUE
@@ -123,7 +131,7 @@ class Adoption:
             job.push("Adopt what exists")
 
     def agree(self) -> None:
-        with self.job("A colleague's plans are empty", self.live) as job:
+        with self.job("A colleague's plans are empty", self.live, READ_ONLY) as job:
             for stack in self.stacks:
                 self.in_stack(job, stack, "plan", "--detailed-exitcode")
 
@@ -180,6 +188,8 @@ class Adoption:
             for stack in stacks:
                 job.edit(f"{stack}/formwork.json", self.live.state, self.spare.state)
                 job.write(f"{stack}/main.pkl", re.sub(r"importId =\s+.*", "", job.read(f"{stack}/main.pkl")))
+                if stack in CLOUD_STACKS and self.live.account and self.spare.account:
+                    job.edit(f"{stack}/main.pkl", self.live.account.url, self.spare.account.url)
             job.edit("database/main.pkl", self.live.postgres.host, self.spare.postgres.host)
             job.formwork("database", "init", "--create-state")
             for stack in stacks:
@@ -193,6 +203,8 @@ class Adoption:
             expected = [line for line in self.expected if line.partition(" ")[0] not in left_out]
             require_same(expected, self.spare.listing(), "the copy differs")
             require_same(self.expected, self.live.listing(), "the rebuild has changed the original")
+            for account in filter(None, [self.live.account, self.spare.account]):
+                check_calls(account)
 
 
 def discover_account(job: Job, account: Account) -> None:
@@ -200,21 +212,30 @@ def discover_account(job: Job, account: Account) -> None:
     objects = account.objects()
     kinds = {item.kind for item in objects}
     require(len(objects) >= 80 and len(kinds) >= 30, f"the account has only {len(objects)} objects of {len(kinds)} types")
-    # The emulator lacks some services, which makes the scan incomplete.
-    report = job.formwork("targets", "discover", "--target", "aws", "--json", codes=(0, 1), warns=("cannot list",)).json()
-    [scan] = report["targets"]
-    unscanned = scan["unlistable"] + [entry["Type"] for entry in report["left_out"]]
-    listed = job.formwork("targets", "inventory", "resources", "--query", "managed:false target:aws", "--json").json()
+    report = job.formwork("targets", "discover", "--json").json()
+    unlistable = [name for scan in report["targets"] for name in scan["unlistable"]]
+    for kind in UNLISTABLE:
+        require(f"TFAWS::{kind}" in unlistable, f"the report does not say that {kind} was not scanned")
+    require(account.count("decrypted") == 0, "a scan that names no type has decrypted a parameter")
+    job.formwork("targets", "discover", "--type", "TFAWS::Ssm::Parameter")
+    require(account.count("decrypted") > 0, "the front has not counted the parameters that were asked for")
+    check_calls(account)
+
+    listed = job.formwork("targets", "inventory", "resources", "--query", "managed:false type:TFAWS::*", "--json").json()
     listable = [item for item in objects if item.kind not in UNLISTABLE]
-    missed = []
     for item in listable:
-        candidates = [json.dumps(resource) for resource in listed if resource["Type"] == f"TFAWS::{item.kind}"]
-        if not any(all(part in candidate for part in item.ids) for candidate in candidates):
-            missed.append(item)
-    print(f"  {len(objects)} objects of {len(kinds)} types; found {len(listable) - len(missed)} of the {len(listable)} listable")
-    require(len(missed) <= 0.05 * len(listable), "discovery has missed:\n" + "\n".join(map(str, missed)))
-    for kind in {*UNLISTABLE, *(item.kind for item in missed)}:
-        require(f"TFAWS::{kind}" in unscanned, f"the report does not say that {kind} was not scanned")
+        candidates = [resource for resource in listed if resource["Type"] == f"TFAWS::{item.kind}"]
+        targets = {resource["Target"] for resource in candidates if all(part in json.dumps(resource) for part in item.ids)}
+        require(len(targets) == 1, f"discovery must find {item} at one target, and not at {targets}")
+    print(f"  {len(objects)} objects of {len(kinds)} types; found the {len(listable)} listable")
+
+
+def check_calls(account: Account) -> None:
+    """A provider can ignore a refusal, so the front's counts judge too."""
+    calls = account.count("passed throttled")
+    print(f"  {calls} requests, of which {account.count('throttled')} were throttled")
+    for outcome in ("invalid", "read-only", "unknown"):
+        require(account.count(outcome) == 0, f"the front has counted {account.count(outcome)} calls as {outcome}")
 
 
 def check_code(stack: str, code: str) -> None:

@@ -222,8 +222,7 @@ def require_no_drift(job: Job, environment: str = "prod") -> None:
 
 def account_with_id(url: str, account_id: str) -> Account:
     """Every emulator has the same default account, which would make dev and prod one place."""
-    session = Account(url).client("sts").assume_role(RoleArn=f"arn:aws:iam::{account_id}:role/deploy", RoleSessionName="deploy")
-    return Account(url, session["Credentials"]["AccessKeyId"])
+    return Account(url).assume(f"arn:aws:iam::{account_id}:role/deploy")
 
 
 def journey(team: Team) -> None:
