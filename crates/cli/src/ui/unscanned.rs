@@ -33,8 +33,9 @@ fn gaps(target: &ScannedTarget) -> Option<String> {
         gaps.push(format!("saw but cannot manage {}", kinds.join(", ")));
     }
     gaps.extend(target.hidden.iter().map(|(name, setting)| format!("`{setting}` hides {name}")));
-    for (reason, types) in
-        [("cannot scan", &target.unlistable), ("the plugin's settings exclude", &target.excluded)]
+    let mut unlistable = target.unlistable.clone();
+    unlistable.retain(|name| !target.hidden.contains_key(name));
+    for (reason, types) in [("cannot scan", &unlistable), ("the plugin's settings exclude", &target.excluded)]
     {
         if types.len() > MAX_NAMED {
             gaps.push(format!("{reason} {} types", types.len()));

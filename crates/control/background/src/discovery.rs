@@ -269,10 +269,17 @@ impl Discovery {
         let may_omit = |name: &TypeName| hints.discovery().omit_unreadable.contains(name);
         // Once a target leads elsewhere, a read of its earlier objects would fail, or find them in their own region.
         let mut place = None;
-        if types.listed.iter().any(may_omit) {
-            let scope =
-                self.pipeline.locator.scope(project, &target.clone().into()).await.unwrap_or_default();
-            place = Some(format!("{} {}", target.generation.0, scope.as_str()));
+        if types.listed.iter().any(may_omit) || earlier.iter().any(|doc| doc.found_in.is_some()) {
+            let generation = format!("{} ", target.generation.0);
+            place = match self.pipeline.locator.scope(project, &target.clone().into()).await {
+                Ok(scope) => Some(generation + scope.as_str()),
+                // A failure is no evidence that it has moved.
+                Err(_) => earlier
+                    .iter()
+                    .filter_map(|doc| doc.found_in.clone())
+                    .find(|own| own.starts_with(&generation))
+                    .or(Some(generation)),
+            };
             let expected = earlier.iter().filter(|doc| doc.found_in == place);
             request.expected = expected.map(|doc| (doc.type_name.clone(), doc.native_id.clone())).collect();
         }

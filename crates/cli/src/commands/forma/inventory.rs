@@ -130,10 +130,12 @@ async fn formations(
 pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Result<Exit, CommandError> {
     let unapplied = unapplied_targets(session, arguments).await?;
     for target in &unapplied {
-        notice::warn(&format!(
-            "cannot scan the target `{target}`, which was never applied. {}",
-            apply_first()
-        ));
+        let message =
+            format!("cannot scan the target `{target}`, which was never applied. {}", apply_first());
+        if arguments.target.is_some() {
+            return Err(CommandError::Unavailable(message));
+        }
+        notice::warn(&message);
     }
     let request = Discover { project_id: arguments.project_id.clone(), target: arguments.target.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
@@ -146,12 +148,19 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     {
         stacks::note_unknown_target(session, target, arguments.project_id.as_deref()).await;
     }
-    let found = found?.body.unwrap_or_default();
+    let mut found = found?.body.unwrap_or_default();
+    let count = |list: &str| found[list].as_array().map_or(0, Vec::len);
+    let unread = count("left_out") + unapplied.len();
+    if unread > 0 {
+        found["incomplete"] = true.into();
+    } else if count("targets") == 0 {
+        let message = "nothing was scanned, because no target that you may use is `discoverable`. Name one with `--target`";
+        return Err(CommandError::Unavailable(message.to_owned()));
+    }
     print_decoded(&arguments.output, &found, shown::print_found)?;
     if arguments.output.output_consumer == Consumer::Human {
         crate::ui::unscanned::print(&decode(&found)?);
     }
-    let unread = found["left_out"].as_array().map_or(0, Vec::len) + unapplied.len();
     let gaps = Gaps { unread: unread as u64, is_busy: false };
     gaps.report("discovery");
     Ok(gaps.exit().unwrap_or(Exit::Done))
@@ -173,8 +182,11 @@ async fn unapplied_targets(
     let no_files = VarFiles { paths: Vec::new() };
     let loaded =
         super::load_forma(Path::new(DEFAULT_FORMA), &no_files, &[], "eval", "reconcile", &Lookups::default());
-    // A forma that has variables may have been applied with other values, and so with other targets.
-    let forma = loaded.ok().map(|evaluated| evaluated.forma).filter(|forma| forma.properties.is_empty());
+    // If none of its targets is applied, a forma with variables may have been applied with other values and labels.
+    let forma = loaded.ok().map(|evaluated| evaluated.forma).filter(|forma| {
+        forma.properties.is_empty()
+            || forma.targets.iter().any(|own| applied.contains(&own.label.to_string()))
+    });
     let wanted = forma.into_iter().flat_map(|forma| forma.targets).filter(|target| {
         arguments.target.as_deref().map_or(target.discoverable, |name| name == target.label.as_str())
     });

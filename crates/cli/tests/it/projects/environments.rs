@@ -109,6 +109,9 @@ fn absorb_edits_a_variable_unless_another_forma_uses_it() {
     let absorb = "drift --absorb --yes --file a.pkl --var-file prod.yaml";
     let left = run(&home, absorb).exits(3).stderr;
     assert!(left.contains("would also change `b`"), "{left}");
+    // This use shows only with other variables.
+    write("b", r#"if (properties.env == "other") properties.env else "0600""#);
+    run(&home, absorb).exits(3);
     write("b", r#""0600""#);
     run(&home, absorb).ok();
     assert_eq!(edits(&home, "prod.yaml"), 1);

@@ -9,7 +9,7 @@
 use super::host::FormaHost;
 use super::load::{FormaInput, assignments_for, assignments_from};
 use super::properties::{described, parameters};
-use super::var_files::Variables;
+use super::var_files::{Variables, declared_name};
 use crate::context::Context;
 use crate::error::FileError;
 use crate::project::definition::nearest_project;
@@ -78,6 +78,7 @@ impl AppliedStack {
             }
             (own.is_empty() || own.is_superset(&self.resources)).then_some(document)
         };
+        // Two evaluations tell the values that differ in each, such as random ones.
         Some(difference([&evaluate(&old)?, &evaluate(&old)?], &evaluate(&new)?).is_none())
     }
 }
@@ -221,6 +222,27 @@ impl Neighbours {
     pub(super) fn of_own_file(&self) -> Vec<&str> {
         let labels = self.sharing.iter().map(|neighbour| neighbour.label.as_str());
         labels.filter(|label| self.of_other_files.iter().all(|(other, _)| other.label != *label)).collect()
+    }
+
+    /// A stack of another forma whose code names a variable. It may use that under variables which this command lacks.
+    pub(super) fn naming(&self, host: &FormaHost, variable: &str) -> Option<&str> {
+        let names = |file: &Path| {
+            let flags: Vec<String> =
+                parameters(host.context(), file).into_iter().map(|own| own.flag).collect();
+            let Some(name) = declared_name(variable, &flags) else { return false };
+            let imports =
+                host.imports_of(file).unwrap_or_default().into_iter().filter_map(|uri| file_path(&uri));
+            let directory = file.parent().and_then(nearest_project).unwrap_or_default();
+            // The schemas of plugins are in a hidden directory.
+            let is_own = |path: &PathBuf| {
+                path.strip_prefix(&directory).is_ok_and(|own| !own.to_string_lossy().starts_with('.'))
+            };
+            let mut modules = imports.filter(is_own).chain([file.to_owned()]);
+            modules.any(|path| {
+                crate::files::text(&path).map_or(true, |code| code.contains(&format!("properties.{name}")))
+            })
+        };
+        self.of_other_files.iter().find(|(_, file)| names(file)).map(|(stack, _)| stack.label.as_str())
     }
 
     /// A stack of another forma that may change if these drafts replace the command's variable files, which it may read too.

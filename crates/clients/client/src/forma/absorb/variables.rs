@@ -185,6 +185,9 @@ impl Source for VariableFiles<'_> {
         for (name, amendments) in causes {
             let value = self.amended(&name, &amendments);
             let number = self.file_for(&name).ok_or_else(|| self.left_to_user(change, &name, &value))?;
+            if let Some(other) = self.of.neighbours.naming(self.of.host, &name) {
+                return Err(Obstacle::Shared(other.to_owned()));
+            }
             let of_file = self.files[usize::from(number)].edits(&name, &value, &amendments)?;
             edits.extend(of_file.into_iter().map(|edit| edit.in_file(number)));
         }

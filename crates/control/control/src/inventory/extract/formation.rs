@@ -5,7 +5,7 @@ use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
 use formwork_access::authorise;
 use formwork_commands::records::formations::{FormationRecord, live_in};
-use formwork_core_model::{Json, Path, ProjectId, Row};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId, Row};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_identity::Principal;
@@ -27,6 +27,10 @@ impl Extractor {
         request: &ExtractForma,
     ) -> Result<ExtractedForma, ControlError> {
         let why_not = match &self.first_formations(principal, project, query).await?[..] {
+            [] if request.query.as_deref().is_some_and(|text| text.contains("tag:")) => {
+                let message = "Nothing matches the query. Select objects without tags, such as PostgreSQL's, by `target:`.";
+                return Err(ControlError::new(ErrorCode::ResourceNotFound, message));
+            }
             [] => return Err(ControlError::not_found("Resource", request.query.as_deref().unwrap_or("*"))),
             [one, ..] if request.format != ExtractFormat::Formation => {
                 let message = format!(

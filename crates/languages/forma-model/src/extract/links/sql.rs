@@ -44,7 +44,7 @@ pub(super) fn dependencies(
                     needed = providers.get(&full_name(object, schema, EXTENSIONS));
                     if needed.is_some() {
                         let note = format!(
-                            "It needs `{schema}.{name}`. Create that first, unless an extension does."
+                            "It needs `{schema}.{name}`. Unless an extension creates that, do so and apply again."
                         );
                         linker.notes.insert((user, note));
                     } else {
