@@ -69,7 +69,7 @@ mod tests {
     #[test]
     fn the_gaps_of_a_target_take_one_line() {
         let target = json!({
-            "target": "db", "scanned": ["A"], "unlistable": ["B", "C", "D", "E", "F"], "excluded": [], "on_request": ["G"],
+            "target": "db", "scanned": ["A"], "unlistable": ["B", "C", "D", "E", "F", "H"], "excluded": [], "on_request": ["G"],
             "hidden": { "B": "skip" },
             "unsupported": [{ "kind": "view", "count": 8, "names": [] }], "defaults": 2,
         });
