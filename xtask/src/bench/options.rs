@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 pub(super) const PERFORMANCE: &str = "docs/performance.md";
+/// The page with the figures whose markers are not in [`PERFORMANCE`].
+const BENCHMARKS: &str = "testing/benchmarks.md";
 
 /// `[--bin DIRECTORY] [--write]`, and a benchmark's own flags.
 pub(crate) struct Options<'a> {
@@ -56,7 +58,7 @@ impl<'a> Options<'a> {
         cargo::formwork(self.bin, "release")
     }
 
-    /// Prints a report. With `--write` it replaces the lines of `docs/performance.md` between the markers of `name`.
+    /// Prints a report. With `--write` it replaces the lines between the markers of `name`, in the page that has them.
     pub(crate) fn publish(&self, name: &str, report: &str) -> Result<(), TaskError> {
         println!("{report}");
         self.fill(PERFORMANCE, name, &format!("\n{report}"))
@@ -70,6 +72,9 @@ impl<'a> Options<'a> {
         let path = root().join(page);
         let old = std::fs::read_to_string(&path).map_err(file_error(&path))?;
         let Some(new) = with_figures(&old, name, text) else {
+            if page == PERFORMANCE {
+                return self.fill(BENCHMARKS, name, text);
+            }
             let reason = format!("the markers for the {name} figures are missing");
             return Err(file_error(&path)(std::io::Error::other(reason)));
         };
