@@ -16,7 +16,7 @@ from pathlib import Path
 from upstream import Upstream
 
 TUTORIALS = "packages/website/docs/tutorials"
-# How many tutorials may fail: those that `docs/reference/soat.md` names.
+# How many tutorials may fail: those that `testing/README.md` names.
 TOLERATED = 2
 # Names a permission, and is never requested.
 SCOPE = "https://www.googleapis.com/auth/"

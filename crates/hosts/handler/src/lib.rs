@@ -1,5 +1,5 @@
 //! Custom resource types: reads the registration file, and serves each registered type as a plugin whose calls are
-//! signed HTTP requests to its handler. See `docs/how-to/custom-types.md`.
+//! signed HTTP requests to its handler. See `docs/tutorial/custom-type.md`.
 //!
 //! ```text
 //! file ──CustomTypes::load──► types ─┬─► Catalog   what templates may declare

@@ -1,4 +1,4 @@
-//! The requests and responses of the handler protocol. See `docs/how-to/custom-types.md`.
+//! The requests and responses of the handler protocol. See `docs/tutorial/custom-type.md`.
 
 use crate::failure::{Effect, Reason};
 use crate::transport::Reply;

@@ -1,5 +1,5 @@
 //! Warnings about settings that can be deployed but that the agent runtime does not run. They are listed for users in
-//! `docs/concepts/agent-limits.md`.
+//! `docs/reference/soat.md`.
 
 use crate::findings::Findings;
 use crate::node::Node;
