@@ -5,7 +5,7 @@
 
 /** The first pattern that matches a section's address gives its weight. */
 const PAGE_WEIGHTS = [
-  [/^(CHANGELOG|dependencies)/, 0.3],
+  [/^CHANGELOG/, 0.3],
   [/^errors\//, 0.35],
   [/^UPGRADING/, 0.4],
   [/^how-to\/coming-from-terraform/, 1.35],
