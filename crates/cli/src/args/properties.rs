@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 /// The commands that take a forma.
 const COMMANDS: [&str; 5] = ["validate", "plan", "apply", "destroy", "eval"];
 
-/// The flags that win over a property, on the commands that have them. The list is closed: an addition would silently
+/// The flags that never set a property, even on a command that lacks them. The list is closed: an addition would silently
 /// give another meaning to a line that sets a property.
 const RESERVED: [&str; 18] = [
     "mode",
@@ -84,13 +84,13 @@ pub(super) fn prepare(
     parameters.retain(|parameter| {
         let flag = kebab(&parameter.flag);
         let is_prefixed = flag.strip_prefix(OWN).is_some_and(|rest| found.is_built_in(rest));
-        !found.is_reserved(&flag) && !is_prefixed && seen.insert(flag)
+        !is_reserved(&flag) && !is_prefixed && seen.insert(flag)
     });
     // `destroy --stack NAME` uses no forma, so only `--stack` itself can have two meanings there.
     if found.name == "destroy" && named.is_none() && line.iter().any(|word| long_name(word) == Some(STACK)) {
         parameters.retain(|parameter| kebab(&parameter.flag) == STACK);
     }
-    let tree = tree.mut_subcommand(found.name, |command| found.with_prefixes(command, &parameters));
+    let tree = tree.mut_subcommand(found.name, |command| with_prefixes(command, &parameters));
     let (clashing, parameters): (Vec<_>, Vec<_>) = parameters
         .into_iter()
         .partition(|parameter| found.has_meaning(&kebab(&parameter.flag), named.as_deref()));
@@ -117,10 +117,6 @@ impl FormaLine {
         self.built_in.iter().any(|flag| flag == long)
     }
 
-    fn is_reserved(&self, long: &str) -> bool {
-        RESERVED.contains(&long) && self.is_built_in(long)
-    }
-
     /// Whether a built-in flag of this name means something on the line. `named` is the forma that the line names.
     fn has_meaning(&self, long: &str, named: Option<&Path>) -> bool {
         match long {
@@ -138,7 +134,7 @@ impl FormaLine {
     /// Whether the line asks for help or has a flag that is not reserved.
     fn may_name_properties(&self, line: &[OsString]) -> bool {
         line[self.start..].iter().any(|word| match long_name(word) {
-            Some(long) => long == "help" || !self.is_reserved(long),
+            Some(long) => long == "help" || !is_reserved(long),
             None => word.to_str().is_some_and(|word| word.starts_with('-') && word.ends_with('h')),
         })
     }
@@ -162,7 +158,7 @@ impl FormaLine {
             else {
                 return Some(word.into());
             };
-            let is_certain = flag.strip_prefix("--").is_none_or(|long| self.is_reserved(long));
+            let is_certain = flag.strip_prefix("--").is_none_or(is_reserved);
             let known = if is_certain { self.flag(tree, flag) } else { None };
             match known {
                 Some(known) if takes_value(known) => {}
@@ -191,38 +187,11 @@ impl FormaLine {
             let is_flag =
                 before.starts_with('-') && !before.contains('=') && before != "--" && !is_file_flag(before);
             // A flag that is not reserved may be a property's, and this word its value.
-            let is_certain = before.strip_prefix("--").is_none_or(|long| self.is_reserved(long));
+            let is_certain = before.strip_prefix("--").is_none_or(is_reserved);
             let is_source = is_certain || Path::new(&**word).exists();
             !is_flag || is_source && self.flag(tree, before).is_some_and(|flag| !takes_value(flag))
         });
         Some(PathBuf::from(DEFAULT_FORMA)).filter(|file| !names_source && file.is_file())
-    }
-
-    /// The command with `--formwork-NAME` for its flags, and without their names that are a property's.
-    fn with_prefixes(&self, mut command: Command, parameters: &[Parameter]) -> Command {
-        let taken: Vec<String> = parameters.iter().map(|parameter| kebab(&parameter.flag)).collect();
-        if taken.iter().any(|name| name == ENVIRONMENT) {
-            // A flag of the command replaces the global one with its id, which still works before the command's name.
-            let help = "Use this environment of the project's `formwork.json`";
-            command = command
-                .arg(Arg::new(ENVIRONMENT).long(ENVIRONMENT).global(true).value_name("NAME").help(help));
-        }
-        // Each flag gets its spellings and their `formwork-` forms, except those that a property has taken.
-        command.mut_args(|arg| {
-            let mut names = Vec::new();
-            for name in spellings(&arg).filter(|name| !name.starts_with(OWN)) {
-                if !taken.iter().any(|property| property == name) {
-                    names.push(name.to_owned());
-                }
-                if !self.is_reserved(name) {
-                    names.push(format!("{OWN}{name}"));
-                }
-            }
-            match names.split_first() {
-                Some((first, others)) => arg.long(first).alias(Resettable::Reset).aliases(others),
-                None => arg,
-            }
-        })
     }
 
     /// Fails if the line has the flag of one of these properties, other than as the value of another flag.
@@ -278,6 +247,37 @@ impl FormaLine {
             at += 1;
         }
     }
+}
+
+fn is_reserved(long: &str) -> bool {
+    RESERVED.contains(&long)
+}
+
+/// The command with `--formwork-NAME` for its flags, and without their names that are a property's.
+fn with_prefixes(mut command: Command, parameters: &[Parameter]) -> Command {
+    let taken: Vec<String> = parameters.iter().map(|parameter| kebab(&parameter.flag)).collect();
+    if taken.iter().any(|name| name == ENVIRONMENT) {
+        // A flag of the command replaces the global one with its id, which still works before the command's name.
+        let help = "Use this environment of the project's `formwork.json`";
+        command =
+            command.arg(Arg::new(ENVIRONMENT).long(ENVIRONMENT).global(true).value_name("NAME").help(help));
+    }
+    // Each flag gets its spellings and their `formwork-` forms, except those that a property has taken.
+    command.mut_args(|arg| {
+        let mut names = Vec::new();
+        for name in spellings(&arg).filter(|name| !name.starts_with(OWN)) {
+            if !taken.iter().any(|property| property == name) {
+                names.push(name.to_owned());
+            }
+            if !is_reserved(name) {
+                names.push(format!("{OWN}{name}"));
+            }
+        }
+        match names.split_first() {
+            Some((first, others)) => arg.long(first).alias(Resettable::Reset).aliases(others),
+            None => arg,
+        }
+    })
 }
 
 /// The name in `--name` or `--name=VALUE`.
@@ -419,14 +419,9 @@ mod tests {
 
     #[test]
     fn a_flag_without_a_meaning_in_its_place_is_no_clash() {
-        for (command, flag) in [
-            ("apply", "stack"),
-            ("plan", "stack"),
-            ("destroy", "stack"),
-            ("apply", "environment"),
-            ("apply", "query"),
-            ("destroy", "mode"),
-        ] {
+        for (command, flag) in
+            [("apply", "stack"), ("plan", "stack"), ("destroy", "stack"), ("apply", "environment")]
+        {
             let line = format!("f {command} --{flag} x FILE");
             assert_eq!(given(&line, &[(flag, "String")]), [format!("{flag}=x")], "{line}");
         }
@@ -492,6 +487,15 @@ mod tests {
         let declared = [("mode", "String"), ("planOut", "String"), ("size", "Int")];
         for line in ["f eval --mode patch FILE --size 1", "f destroy --plan-out a FILE --size 1"] {
             assert_eq!(given(line, &declared), ["size=1"], "{line}");
+        }
+    }
+
+    #[test]
+    fn a_reserved_flag_sets_no_property_on_a_command_that_lacks_it() {
+        for (command, flag) in [("destroy", "plan"), ("destroy", "mode"), ("apply", "query")] {
+            let line = format!("f {command} FILE --{flag} x --size 1 --yes");
+            let error = parse(&line, &[(flag, "String"), ("size", "Int")]).expect_err(&line);
+            assert_eq!(error.kind(), ErrorKind::UnknownArgument, "{line}");
         }
     }
 
