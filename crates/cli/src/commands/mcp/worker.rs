@@ -89,19 +89,10 @@ async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session,
     Ok(Session::connect(global, Need::Write).await?)
 }
 
-/// Writes the job's result and the collected warnings to stdout, as a line of JSON. A collected error fails the job.
+/// Writes the job's result and the collected warnings to stdout, as a line of JSON.
 fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> Result<(), CommandError> {
     let warnings = without_encodings(collector.warnings.take());
-    let errors = without_encodings(collector.errors.take());
     let outcome = match outcome {
-        _ if !errors.is_empty() => {
-            let message = "A part of the forma cannot be evaluated for an assistant.";
-            Err(Failure {
-                errors,
-                warnings,
-                ..Failure::new(formwork_core_model::ErrorCode::ValidationFailed, message)
-            })
-        }
         Ok(body) => Ok(Reply { body, warnings }),
         Err(error) => {
             let mut failed = to_failure(&error);
@@ -189,20 +180,14 @@ fn without_encodings(mut details: Vec<Detail>) -> Vec<Detail> {
 #[derive(Clone, Default)]
 struct Collector {
     warnings: Warnings,
-    /// The warnings that fail the job, because the source would mean something else on the command line.
-    errors: Warnings,
 }
 
 impl Observer for Collector {
-    /// Collects warnings and errors for the reply, and prints every notice to stderr.
+    /// Collects the warnings for the reply, and prints every notice to stderr.
     fn notice(&self, notice: Notice<'_>) {
         match notice {
             Notice::Warnings { diagnostics, .. } => {
-                for diagnostic in diagnostics {
-                    let is_fatal = diagnostic.detail == Some(DiagnosticDetail::RefusedOutputs);
-                    let list = if is_fatal { &self.errors } else { &self.warnings };
-                    list.add([to_detail(diagnostic)]);
-                }
+                self.warnings.add(diagnostics.iter().map(to_detail));
             }
             Notice::WithoutState(reason) => {
                 let message = format!("Checked without the project's state: {reason}");

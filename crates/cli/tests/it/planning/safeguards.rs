@@ -247,40 +247,6 @@ fn a_top_level_outputs_with_a_type_or_a_modifier_is_the_formas_own() {
 }
 
 #[test]
-fn a_top_level_outputs_that_cannot_be_stored_is_ignored_with_a_warning() {
-    let (home, cloud) = project();
-    let uses = forma(&bucket("one", "size = outputs.size"));
-    home.write("main.pkl", format!("{uses}outputs {{ size = 2; wait = 5.s }}"));
-    crate::golden!("outputs_are_ignored", home.run(&["eval", "main.pkl"]).ok().stderr);
-    apply(&home, &[]).ok();
-    assert_eq!(names(&cloud), ["one"]);
-    for own in [
-        "later = throw(\"not read\")",
-        "[1] = 2",
-        "mixed { a = 1; 2 }",
-        "data { [\"$res\"] = true }",
-        "secret = formae.value(\"canary\").opaque; twice = (it) -> it * 2",
-    ] {
-        home.write("main.pkl", format!("{uses}outputs {{ size = 2; {own} }}"));
-        let planned = apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
-        says(&planned, "The top-level `outputs` is ignored");
-        assert!(!planned.stderr.contains("canary"), "{}", planned.stderr);
-    }
-    home.write(
-        "main.pkl",
-        format!(
-            "{uses}outputs {{ size = 2; name = {} }}",
-            name_of("gone").replace(" }", "; stack = \"other\" }")
-        ),
-    );
-    says(&apply(&home, &[]).ok(), "which does not exist");
-
-    home.write("main.pkl", format!("{uses}outputs {{ size = 2; name = mistyped }}"));
-    says(&apply(&home, &[]), "would lose its output `size`");
-    assert_eq!(home.run(&["output", "size"]).ok().stdout, "2\n");
-}
-
-#[test]
 fn a_mistake_in_outputs_or_in_the_syntax_is_an_error_without_a_false_warning() {
     let (home, cloud) = project();
     home.write("dev.yaml", "env: dev\n");
@@ -289,6 +255,7 @@ fn a_mistake_in_outputs_or_in_the_syntax_is_an_error_without_a_false_warning() {
     for (outputs, expected) in [
         ("name = mistyped", "Cannot find property `mistyped`"),
         (r#"key { value = "canary"; sensitive = true }"#, "formae.value(…).opaque"),
+        (r#"key = formae.value("canary").opaque; wait = 5.s"#, "`Duration` can't be sent"),
         ("name = [1]", "syntax-error"),
         (r#"size = import("unclosed.pkl").first.size"#, "unclosed.pkl:1:7"),
     ] {

@@ -221,7 +221,7 @@ fn severity_and_hint(
             let hint = "the editor reads only the variables in its setting `allowedVariables`, and tries a stand-in for the others";
             (DiagnosticSeverity::Hint, Some(hint))
         }
-        Some(DiagnosticDetail::Refused | DiagnosticDetail::RefusedOutputs) => {
+        Some(DiagnosticDetail::Refused) => {
             (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
         }
         Some(DiagnosticDetail::Variable { is_given: false, .. }) => {

@@ -45,23 +45,14 @@ pub(super) struct ValueLocation {
     pinned: bool,
     /// Whether the null properties of a `Dynamic` are kept. In a patch they have a meaning.
     keeps_nulls: bool,
-    /// `None` outside of `outputs`.
-    outputs: Option<OutputsUse>,
+    is_in_outputs: bool,
     depth: usize,
-}
-
-/// The use that a forma makes of a property named `outputs`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum OutputsUse {
-    Published,
-    /// The forma also reads it, so it may be a helper value.
-    Read,
 }
 
 impl ValueLocation {
     /// The location of a top-level value.
     pub(super) fn new(span: Span) -> Self {
-        Self { span, pinned: false, keeps_nulls: false, outputs: None, depth: 0 }
+        Self { span, pinned: false, keeps_nulls: false, is_in_outputs: false, depth: 0 }
     }
 
     /// The location of a source's settings.
@@ -69,15 +60,14 @@ impl ValueLocation {
         Self { keeps_nulls: true, ..Self::new(span) }
     }
 
-    /// The location of `outputs`. `is_read` says that the forma's own code reads it.
-    pub(super) fn of_outputs(span: Span, is_read: bool) -> Self {
-        let outputs = if is_read { OutputsUse::Read } else { OutputsUse::Published };
-        Self { outputs: Some(outputs), ..Self::new(span) }
+    /// The location of `outputs`.
+    pub(super) fn of_outputs(span: Span) -> Self {
+        Self { is_in_outputs: true, ..Self::new(span) }
     }
 
-    /// Whether the value here is a whole output, and cannot be part of a helper value.
+    /// Whether the value here is a whole output.
     pub(super) fn is_one_output(self) -> bool {
-        self.outputs == Some(OutputsUse::Published) && self.depth == 1
+        self.is_in_outputs && self.depth == 1
     }
 
     /// The location for a value that is derived from the one here.
@@ -110,7 +100,7 @@ impl Walk<'_, '_, '_> {
             View::Items(items) => self.items(&items, at)?,
             View::Map(entries) => self.map(&entries, at)?,
             View::Object(object) => {
-                if at.outputs.is_some() {
+                if at.is_in_outputs {
                     self.check_output_arguments(value, &object, key, at);
                 }
                 self.object(value, &object, at)?

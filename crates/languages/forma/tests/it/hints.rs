@@ -254,42 +254,35 @@ fn a_diagnostic_keeps_the_facts_of_the_evaluators_error() {
 }
 
 #[test]
-fn a_helper_value_named_outputs_is_no_error() {
+fn a_faulty_outputs_block_is_an_error_even_if_the_forma_reads_it() {
     for case in [
         "outputs { wait = 5.s; twice = (it) -> it * 2 } |>>",
+        r#"outputs { data { ["$res"] = true } } |>>"#,
         r#"outputs { dir = "x"; later = throw("not read") } |>> NOTE{path = outputs.dir }"#,
-        r#"outputs { later = throw("not read") } |>> when (false) { NOTE{path = module.outputs.later } }"#,
         r#"outputs { dir { value = "x"; description = "y" } } |>> NOTE{path = outputs.dir.value }"#,
+        r#"outputs { dir = "x"; db { key = "x"; sensitive = true } } |>> NOTE{path = outputs.dir }"#,
     ] {
         let (found, _) = diagnosed(&source("extends", case));
+        assert!(found.has_errors() && found.warnings().next().is_none(), "{case}: {found:?}");
+    }
+}
+
+#[test]
+fn a_local_or_hidden_outputs_is_a_helper_value() {
+    for modifier in ["local", "hidden"] {
+        let case =
+            format!(r#"{modifier} outputs {{ dir = "x"; wait = 5.s }} |>> NOTE{{path = outputs.dir }}"#);
+        let (found, _) = diagnosed(&source("extends", &case));
         assert!(!found.has_errors(), "{case}: {found:?}");
     }
 }
 
 #[test]
-fn a_helper_value_with_a_sensitive_flag_is_not_published() {
-    let case =
-        r#"outputs { dir = "x"; db { key = "canary"; sensitive = true } } |>> NOTE{path = outputs.dir }"#;
-    let (found, _) = diagnosed(&source("extends", case));
-    assert_eq!((found.errors().count(), found.warnings().count()), (0, 1), "{found:?}");
-    assert!(found.warnings().all(|warning| warning.message.contains("`outputs` is ignored")), "{found:?}");
-}
-
-#[test]
-fn an_output_without_a_name_is_an_error_unless_it_may_be_a_helper_value() {
-    let (found, _) =
-        diagnosed(&source("extends", r#"|>> new formae.Stack { label = "x"; outputs { "a" } }"#));
-    assert_eq!(found.errors().next().unwrap().message, "Each output needs a name", "{found:?}");
-
-    // A warning's excerpt is not masked, so this one has no place.
-    let (found, _) =
-        diagnosed(&source("extends", r#"outputs { new { value = "x"; sensitive = true } } |>>"#));
-    let warning = found.warnings().next().unwrap();
-    assert!(!found.has_errors() && warning.place.is_none(), "{found:?}");
-    assert_eq!(
-        warning.hint.as_deref(),
-        Some("write `outputs { name = value }`; or, if it is a helper value, mark it `local` or `hidden`")
-    );
+fn an_output_without_a_name_is_an_error() {
+    for case in [r#"|>> new formae.Stack { label = "x"; outputs { "a" } }"#, r#"outputs { "a" } |>>"#] {
+        let (found, _) = diagnosed(&source("extends", case));
+        assert_eq!(found.errors().next().unwrap().message, "Each output needs a name", "{found:?}");
+    }
 }
 
 #[test]

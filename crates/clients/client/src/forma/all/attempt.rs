@@ -91,18 +91,14 @@ impl<'a> Evaluator<'a> {
         // without it as with a marker in its place: the first finds a comparison, and the second a loop over all outputs.
         let quiet = without_notices(&listed.context);
         let omitted = run(&quiet, UnknownOutputs::Omit);
-        let is_whole = |forma: &Forma| !forma.has_ignored_outputs;
-        let may_succeed = matches!(&omitted.ending, Ending::Evaluated(forma) if is_whole(forma));
+        let may_succeed = matches!(&omitted.ending, Ending::Evaluated(_));
         let marked = run(if may_succeed { &listed.context } else { &quiet }, UnknownOutputs::Mark);
         let failure = failure_of(&omitted.ending);
         let is_unread = match (&omitted.ending, &marked.ending) {
             (Ending::Stopped, _) => return omitted,
             (_, Ending::Stopped) => return marked,
             (Ending::Evaluated(without), Ending::Evaluated(with)) => {
-                may_succeed
-                    && is_whole(with)
-                    && wire::masked(without) == wire::masked(with)
-                    && !asks_by_name(with, &marked.trace)
+                wire::masked(without) == wire::masked(with) && !asks_by_name(with, &marked.trace)
             }
             (Ending::Failed(_), Ending::Failed(_)) => {
                 failure == failure_of(&marked.ending) && !failure.contains(DUMMY_VALUE)

@@ -1,13 +1,10 @@
-//! Tells outputs from a helper value of that name, and rejects those that are written as in Terraform.
+//! Rejects outputs that are written as in Terraform.
 
-use super::scopes::{Holder, Kind, Module};
+use crate::lower::Walk;
 use crate::lower::values::ValueLocation;
-use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_core::{Handle, Key, Members, ObjectView, View};
-use pkl_parser::ast::ExprKind;
 
-const OUTPUTS: &str = "outputs";
 const SENSITIVE: &str = "sensitive";
 
 /// The arguments of Terraform's `output` block, besides `value`.
@@ -15,22 +12,6 @@ const ARGUMENTS: [&str; 6] =
     [SENSITIVE, "description", "ephemeral", "depends_on", "dependsOn", "precondition"];
 
 impl Walk<'_, '_, '_> {
-    /// Whether the forma's own code reads the top-level `outputs`. Call it before the walk reads that.
-    pub(in crate::lower) fn reads_own_outputs(&mut self) -> Result<bool, Stop> {
-        let module = self.filled_module()?;
-        let definitions = self.session.definitions(module);
-        let Some(outputs) = definitions.iter().find(|definition| &*definition.name == OUTPUTS) else {
-            return Ok(false);
-        };
-        if outputs.value.is_some() {
-            return Ok(true);
-        }
-        // The code that reads it may run only with other variables.
-        let (uri, text) = self.session.source(outputs.code.source);
-        let own = pkl_parser::Span::new(outputs.code.start, outputs.code.end);
-        Ok(mentions_outputs(&self.parsed(&uri, &text), own))
-    }
-
     /// Rejects Terraform's arguments of an output, which would be published as data. It is called for `outputs`
     /// itself and for each object in it. `key` is the object's key in its parent.
     pub(in crate::lower) fn check_output_arguments(
@@ -133,21 +114,4 @@ fn output_argument(object: &ObjectView) -> Option<&str> {
         }
     }
     first
-}
-
-/// Whether a module names its top-level `outputs` outside of that property's `own` code.
-fn mentions_outputs(module: &Module, own: pkl_parser::Span) -> bool {
-    let mut outside = module.ast.exprs().iter().filter(|expr| !own.contains(expr.span.start));
-    outside.any(|expr| match expr.kind {
-        ExprKind::Name(name) if module.name(name) == OUTPUTS => {
-            let bindings = module.bindings(OUTPUTS, name.span.start);
-            bindings
-                .first()
-                .is_some_and(|binding| matches!(binding.kind, Kind::Property { holder: Holder::Module, .. }))
-        }
-        ExprKind::Member { receiver, name, .. } => {
-            module.name(name) == OUTPUTS && matches!(module.ast[receiver].kind, ExprKind::Module)
-        }
-        _ => false,
-    })
 }
