@@ -3,7 +3,7 @@
 use crate::confined::Root;
 use crate::fault::Fault;
 use crate::fields::Extent;
-use formwork_model::{ClientToken, Json, TypeAbilities, TypeCapabilities};
+use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
@@ -28,6 +28,17 @@ pub(crate) struct ReadOptions<'a> {
     pub(crate) redact: bool,
     /// The object's prior properties, as the caller has them.
     pub(crate) prior: Option<&'a Json>,
+}
+
+/// The secrets of an update.
+#[derive(Clone, Copy)]
+pub(crate) struct UpdateSecrets<'a> {
+    /// The paths of those in the desired properties.
+    pub(crate) desired: &'a [Path],
+    /// The paths of those that stay as they are.
+    pub(crate) kept: &'a [Path],
+    /// The object's prior properties, which lack its earlier secrets.
+    pub(crate) public_prior: &'a Json,
 }
 
 /// Which page of a list is asked for.
@@ -65,7 +76,7 @@ pub(crate) trait LocalType: Send + Sync {
         context: &LocalContext,
         properties: &Json,
         token: Option<ClientToken>,
-        _secrets: &[formwork_model::Path],
+        _secrets: &[Path],
     ) -> Result<Object, Fault> {
         self.create(context, properties, token)
     }
@@ -80,17 +91,16 @@ pub(crate) trait LocalType: Send + Sync {
     /// `NOT_FOUND` if it is gone.
     fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault>;
 
-    /// Like [`update`](Self::update), but leaves the secrets at some paths as they are. Only a file can have a secret
-    /// that was changed outside.
+    /// Like [`update`](Self::update), with what the request says about secrets. That matters only to a file.
     ///
     /// # Errors
     /// `NOT_FOUND` if it is gone.
-    fn update_keeping(
+    fn update_with_secrets(
         &self,
         context: &LocalContext,
         id: &str,
         desired: &Json,
-        _kept: &[formwork_model::Path],
+        _secrets: UpdateSecrets<'_>,
     ) -> Result<Object, Fault> {
         self.update(context, id, desired)
     }

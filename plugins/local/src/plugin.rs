@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::fields::Extent;
 use crate::fs::{DIRECTORY, DirectoryType, FileType, SymlinkType, contents, is_deleted_directory};
 use crate::kept::RecordType;
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions, UpdateSecrets};
 use crate::random::{IdGenerator, PasswordGenerator};
 use crate::target::{refusal_to_delete, root_of, scope_of};
 use crate::tls::{CertificateGenerator, PrivateKeyGenerator};
@@ -243,13 +243,23 @@ impl ResourcePlugin for LocalPlugin {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let UpdateRequest { resource_type, native_id, desired_properties, target_config, kept_paths, .. } =
-            request;
+        let UpdateRequest {
+            resource_type,
+            native_id,
+            prior_properties,
+            desired_properties,
+            target_config,
+            secret_paths,
+            kept_paths,
+            ..
+        } = request;
         let changing = self.changing.clone();
         let act = move |local_type: &dyn LocalType, local: &LocalContext| {
             let _guard = lock_object(&changing, &native_id);
             local.root.remove_leftovers(native_id.as_str());
-            local_type.update_keeping(local, native_id.as_str(), desired_properties.expose(), &kept_paths)
+            let secrets =
+                UpdateSecrets { desired: &secret_paths, kept: &kept_paths, public_prior: &prior_properties };
+            local_type.update_with_secrets(local, native_id.as_str(), desired_properties.expose(), secrets)
         };
         let outcome = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Update, outcome))

@@ -8,7 +8,7 @@ use super::located::{
 use crate::confined::{Attributes, FilePath, Kind, OpenFile, Root, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions, UpdateSecrets};
 use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use serde_json::Map;
@@ -63,6 +63,33 @@ impl FileType {
         let Some((path, found)) = Self::find(context, &id)? else { return Err(gone("file", &id)) };
         let properties = Self::show(context, &path, found, Some(declared))?;
         Ok(Object { native_id: id, properties })
+    }
+
+    /// Replaces the file. `gains_secret` says that its content was public, and now has a secret in it.
+    fn rewrite(
+        context: &LocalContext,
+        id: &str,
+        properties: &Json,
+        gains_secret: bool,
+    ) -> Result<Object, Fault> {
+        let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
+        let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
+        check_not_moved(&path, id)?;
+        // A file that becomes secret must not keep the default of a public one.
+        let becomes_secret = gains_secret
+            || content.form == ContentForm::Secret
+                && FileNotes::new(&context.root)
+                    .get(&path)?
+                    .is_none_or(|note| note.form != ContentForm::Secret);
+        if becomes_secret && found.status.mode == MODE {
+            attributes.mode.get_or_insert(SECRET_MODE);
+        }
+        let attributes = Self::kept(found.status, attributes);
+        let parent = context.root.parent_of(&path)?;
+        FileNotes::new(&context.root).write_with_note(&path, &content, || {
+            parent.replace_file(path.name(), content.bytes.expose(), attributes)
+        })?;
+        Self::object(context, &path, properties)
     }
 
     /// The attributes of a rewritten file: the declared ones, and otherwise its current ones.
@@ -136,36 +163,25 @@ impl LocalType for FileType {
     }
 
     fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
-        let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
-        let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
-        check_not_moved(&path, id)?;
-        // A file that becomes secret must not keep the default of a public one.
-        if content.form == ContentForm::Secret
-            && found.status.mode == MODE
-            && FileNotes::new(&context.root).get(&path)?.is_none_or(|note| note.form != ContentForm::Secret)
-        {
-            attributes.mode.get_or_insert(SECRET_MODE);
-        }
-        let attributes = Self::kept(found.status, attributes);
-        let parent = context.root.parent_of(&path)?;
-        FileNotes::new(&context.root).write_with_note(&path, &content, || {
-            parent.replace_file(path.name(), content.bytes.expose(), attributes)
-        })?;
-        Self::object(context, &path, properties)
+        Self::rewrite(context, id, properties, false)
     }
 
-    /// Updates the file, but changes only its mode and owner if its content is among the `kept` paths or is absent.
-    fn update_keeping(
+    /// Updates the file, but changes only its mode and owner if its content is kept or absent.
+    fn update_with_secrets(
         &self,
         context: &LocalContext,
         id: &str,
         properties: &Json,
-        kept: &[Path],
+        secrets: UpdateSecrets<'_>,
     ) -> Result<Object, Fault> {
         // An update lacks the content only if that is ignored and no longer has the declared form.
-        let mut names = ContentForm::ALL.map(ContentForm::property).into_iter();
-        if names.any(|name| properties.get(name).is_some() && !kept.contains(&Path::of([name]))) {
-            return self.update(context, id, properties);
+        let names = ContentForm::ALL.map(ContentForm::property);
+        let is_written =
+            |name: &&str| properties.get(name).is_some() && !secrets.kept.contains(&Path::of([*name]));
+        if let Some(name) = names.into_iter().find(is_written) {
+            let was_public = names.iter().any(|name| secrets.public_prior.get(name).is_some());
+            let gains_secret = was_public && secrets.desired.contains(&Path::of([name]));
+            return Self::rewrite(context, id, properties, gains_secret);
         }
         let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
         let mut others = properties.as_object().cloned().unwrap_or_default();

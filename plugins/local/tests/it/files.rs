@@ -106,7 +106,7 @@ async fn a_secret_file_stays_secret_to_its_owner_when_the_records_are_lost() {
 }
 
 #[tokio::test]
-async fn a_new_file_with_a_secret_in_its_content_is_private_and_an_existing_one_keeps_its_mode() {
+async fn a_new_file_with_a_secret_in_its_content_is_private() {
     let site = Site::new();
     for (path, declared, expected) in [("new", None, 0o600), ("shared", Some("0640"), 0o640)] {
         let mut properties = json!({ "path": path, "content": "correct horse" });
@@ -120,9 +120,33 @@ async fn a_new_file_with_a_secret_in_its_content_is_private_and_an_existing_one_
         site.plugin.create(&context(None), request).await.unwrap();
         assert_eq!(fs::metadata(site.path(path)).unwrap().mode() & 0o777, expected);
     }
-    let (old, _) = site.made(FILE, json!({ "path": "old", "content": "plain" })).await;
-    site.update(FILE, &old, json!({ "path": "old", "content": "correct horse" })).await;
-    assert_eq!(fs::metadata(site.path("old")).unwrap().mode() & 0o777, 0o644);
+}
+
+#[tokio::test]
+async fn a_file_that_gains_a_secret_in_its_content_loses_only_the_default_mode() {
+    let site = Site::new();
+    for (path, before, prior, expected) in [
+        ("public", "0644", json!({ "content": "plain" }), 0o600),
+        ("shared", "0640", json!({ "content": "plain" }), 0o640),
+        // The prior properties lack a content that was secret already.
+        ("rotated", "0644", json!({}), 0o644),
+    ] {
+        let (id, _) = site.made(FILE, json!({ "path": path, "content": "plain", "mode": before })).await;
+        let request = formwork_plugin::UpdateRequest {
+            resource_type: FILE.into(),
+            native_id: id,
+            prior_properties: prior,
+            desired_properties: formwork_model::Secret::new(
+                json!({ "path": path, "content": "correct horse" }),
+            ),
+            patch_document: formwork_model::Secret::new(json!([])),
+            target_config: formwork_model::Secret::new(site.config()),
+            secret_paths: vec![formwork_model::Path::of(["content"])],
+            kept_paths: Vec::new(),
+        };
+        succeeded(site.plugin.update(&context(None), request).await.unwrap());
+        assert_eq!(fs::metadata(site.path(path)).unwrap().mode() & 0o777, expected, "{path}");
+    }
 }
 
 #[tokio::test]
