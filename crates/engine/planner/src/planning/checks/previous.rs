@@ -9,7 +9,7 @@ use crate::planning::cause::declaration_place;
 use crate::planning::resolve::subtree;
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path, Planned,
-    ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree,
+    ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree, same,
 };
 
 impl<'a> Checks<'_, 'a> {
@@ -31,8 +31,9 @@ impl<'a> Checks<'_, 'a> {
         }
     }
 
-    /// Rejects the placeholders of a planned resource that have no previous value, where leaving them out may remove one.
-    pub(crate) fn reject_empty_placeholders(&mut self, position: u32, step: &Step) {
+    /// Rejects the placeholders of a planned resource that would get the value of another list element, and those without a
+    /// previous value where leaving them out may remove one.
+    pub(crate) fn reject_unmatched_placeholders(&mut self, position: u32, step: &Step) {
         let index = self.index;
         let node = index.node(position);
         let Some(schema) = index.kind(node.kind).schema() else { return };
@@ -45,28 +46,36 @@ impl<'a> Checks<'_, 'a> {
         // A template drops a field that was never stored, as its specification says.
         let is_template = index.stack(node.stack).matching == Matching::Label;
         declared.for_each_leaf(&mut |path, leaf| {
-            if !is_placeholder(leaf) || previous.is_some_and(|sent| subtree(sent, path.segments()).is_some())
-            {
-                return;
-            }
             // A rollback or a restore reports by itself the secrets that it cannot bring back.
-            let is_rebuilt = Subject::at(&node.resource.path).is_some();
-            let is_supplied = match &step.after {
-                Some(after) => supplies(after, declared, path),
-                None => node.ignored.is_some(),
-            };
-            if is_rebuilt || is_supplied {
+            if !is_placeholder(leaf) || Subject::at(&node.resource.path).is_some() {
                 return;
             }
-            let is_hidden = previous.is_some_and(|sent| is_inside_leaf(sent, path));
+            let (problem, hint) = match previous.filter(|sent| subtree(sent, path.segments()).is_some()) {
+                Some(sent) if has_moved(declared, sent, path.segments()) => {
+                    ("its element has moved in the list", "supply the value, or restore the order")
+                }
+                Some(_) => return,
+                None => {
+                    let is_supplied = match &step.after {
+                        Some(after) => supplies(after, declared, path),
+                        None => node.ignored.is_some(),
+                    };
+                    let is_hidden = previous.is_some_and(|sent| is_inside_leaf(sent, path));
+                    let is_missing = !is_supplied
+                        && (is_hidden || !is_template && needs_value(step, schema, previous, path));
+                    if !is_missing {
+                        return;
+                    }
+                    ("none was found", "supply the value, or remove the placeholder")
+                }
+            };
             let full = node.resource.properties_path.join(path);
             let is_reported = self.found.errors().any(|error| error.path == full);
-            if !is_reported && (is_hidden || !is_template && needs_value(step, schema, previous, path)) {
-                let text =
-                    format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
+            if !is_reported {
+                let text = format!("`{}.{path}` keeps its stored value, but {problem}", node.resource.label);
                 let place = index.request.desired.source_map.place(&full);
                 let error = Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, text);
-                self.found.push(error.at(place).hint("supply the value, or remove the placeholder"));
+                self.found.push(error.at(place).hint(hint));
             }
         });
     }
@@ -129,6 +138,44 @@ fn is_inside_leaf<L: Clone>(value: &Tree<L>, path: &Path) -> bool {
     let mut is_inside = false;
     value.for_each_leaf(&mut |outer, _| is_inside |= outer.contains(path));
     is_inside
+}
+
+/// Whether a path leads through a list element that is stored at another position, and has left that.
+fn has_moved(declared: &Expr, stored: &Stored, segments: &[Segment]) -> bool {
+    let Some((first, rest)) = segments.split_first() else { return false };
+    let child = match (declared, stored, first) {
+        (Expr::Object(members), Stored::Object(earlier), Segment::Key(name)) => {
+            members.get(name).zip(earlier.get(name))
+        }
+        (Expr::Array(items), Stored::Array(earlier), &Segment::Index(own)) => {
+            let fits_at = |now: usize, before: usize| {
+                items.get(now).zip(earlier.get(before)).is_some_and(|(item, sent)| fits(item, sent))
+            };
+            if !fits_at(own, own)
+                && (0..earlier.len()).any(|other| fits_at(own, other) && !fits_at(other, other))
+            {
+                return true;
+            }
+            items.get(own).zip(earlier.get(own))
+        }
+        _ => None,
+    };
+    child.is_some_and(|(declared, stored)| has_moved(declared, stored, rest))
+}
+
+/// Whether a stored value has all the literals of a declared one.
+fn fits(declared: &Expr, stored: &Stored) -> bool {
+    let fits_child = |part: &Expr, at: Segment| stored.child(&at).is_some_and(|child| fits(part, &child));
+    match declared {
+        Expr::Leaf(_) => true,
+        Expr::Plain(value) => same(value, &stored.comparable()),
+        Expr::Array(items) => {
+            items.iter().enumerate().all(|(index, item)| fits_child(item, Segment::Index(index)))
+        }
+        Expr::Object(members) => {
+            members.iter().all(|(name, member)| fits_child(member, Segment::Key(name.clone())))
+        }
+    }
 }
 
 /// Whether a leaf stands for the stored value.

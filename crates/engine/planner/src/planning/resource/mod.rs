@@ -66,7 +66,7 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
         for &node in &self.draft.links.order {
             self.plan_resource(node);
             if let Some(step) = self.draft.last_step(node) {
-                Checks::new(self.index, self.found).reject_empty_placeholders(node, step);
+                Checks::new(self.index, self.found).reject_unmatched_placeholders(node, step);
             }
         }
         self.slots
