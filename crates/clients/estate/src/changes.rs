@@ -10,7 +10,7 @@ use formwork_rules::ObjectAddress;
 use formwork_secret::{Redactor, Secret, for_each_text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The type of the changes of outputs, and the start of their addresses.
 pub(crate) const OUTPUT: &str = "output";
@@ -26,6 +26,9 @@ pub struct RootPlan {
     pub unchanged: BTreeMap<String, String>,
     /// The objects that differ from its state.
     pub drift: Vec<Drift>,
+    /// The addresses of the [edited](crate::drift::edited) objects.
+    #[serde(skip)]
+    pub(crate) edited: BTreeSet<String>,
     /// The program's warnings, and those of Formwork.
     #[serde(skip)]
     pub warnings: Vec<String>,

@@ -1,13 +1,13 @@
 //! Finds the changes outside Formwork that a root's plan would undo. Nothing here does I/O.
 
-use crate::changes::{Reader, address_of, items};
+use crate::changes::{OUTPUT, Reader, address_of, items};
 use crate::masking::{is_alike, keys, marks_at};
 use crate::secret_flow::parts_at;
 use formwork_api::SourcePlace;
 use formwork_core_model::mask;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// An object that differs from its state.
@@ -30,9 +30,6 @@ pub struct Drift {
     pub others: Vec<Value>,
     /// Whether the user allows the plan to undo it.
     pub is_forced: bool,
-    /// Whether the plan also gives it a value that it never had.
-    #[serde(skip)]
-    pub(crate) is_edited: bool,
 }
 
 impl Drift {
@@ -64,20 +61,18 @@ pub(crate) fn find(
         if is.is_null() && is_unwritten_file(drifted, &reader.root.directory, top) {
             continue;
         }
-        let (planned, unknown) = (&entry["change"]["after"], &entry["change"]["after_unknown"]);
-        let is_set_again =
-            |path: &[String]| *at(unknown, path) != true && !is_alike(at(planned, path), at(is, path));
         let secret = &reader.secret_parts(drifted) | &reader.secret_parts(entry);
         let described = |path: &Vec<String>| {
             let steps: Vec<_> = path.iter().cloned().map(Some).collect();
             // A computed value may be the checksum of a secret.
             let is_hidden =
-                !parts_at(&secret, &steps).is_empty() || !secret.is_empty() && !is_set_again(path);
+                !parts_at(&secret, &steps).is_empty() || !secret.is_empty() && !sets_anew(entry, is, path);
             let [was, is] = [was, is].map(|side| if is_hidden { mask() } else { at(side, path).clone() });
             json!({ "path": format!("/{}", reader.secrets.redact(&path.join("/"))), "was": was, "is": is })
         };
         let changed = if is.is_null() { Vec::new() } else { differences(was, is, &[]) };
-        let (undone, others): (Vec<_>, Vec<_>) = changed.into_iter().partition(|path| is_set_again(path));
+        let (undone, others): (Vec<_>, Vec<_>) =
+            changed.into_iter().partition(|path| sets_anew(entry, is, path));
         found.push(Drift {
             address: reader.secrets.redact(&address).into_owned(),
             type_name: drifted["type"].as_str().unwrap_or_default().to_owned(),
@@ -87,10 +82,37 @@ pub(crate) fn find(
             undone: undone.iter().map(described).collect(),
             others: others.iter().map(described).collect(),
             is_forced: false,
-            is_edited: differences(was, planned, &[]).iter().any(|path| is_set_again(path)),
         });
     }
     found
+}
+
+/// The addresses of the objects whose changes do more than undo drift, or follow a value that is not known yet.
+pub(crate) fn edited(plan: &Value, entries: &BTreeMap<String, Value>) -> BTreeSet<String> {
+    let applied: BTreeMap<String, &Value> = items(&plan["resource_drift"])
+        .map(|drifted| (address_of(drifted), &drifted["change"]["before"]))
+        .collect();
+    let mut edited = BTreeSet::new();
+    for (address, entry) in entries {
+        let change = &entry["change"];
+        // An action only follows the change of an object.
+        if entry["type"] == OUTPUT || change["actions"][0] == "invoke" {
+            continue;
+        }
+        let is = &change["before"];
+        let was = applied.get(address).copied().unwrap_or(is);
+        let is_new = was.is_null() || entry["previous_address"].is_string() || !change["importing"].is_null();
+        if is_new || differences(was, &change["after"], &[]).iter().any(|path| sets_anew(entry, is, path)) {
+            edited.insert(address.clone());
+        }
+    }
+    edited
+}
+
+/// Whether the entry of an object gives a path a known value that differs from the `live` one.
+fn sets_anew(entry: &Value, live: &Value, path: &[String]) -> bool {
+    let change = &entry["change"];
+    *at(&change["after_unknown"], path) != true && !is_alike(at(&change["after"], path), at(live, path))
 }
 
 /// Whether an object is a file in the repository that is missing, as it is in every new clone.

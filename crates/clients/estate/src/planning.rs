@@ -137,6 +137,10 @@ impl Runner<'_> {
                 .map(|(address, kind)| (reader.secrets.redact(&address).into_owned(), kind))
                 .collect(),
             drift: drift::find(&document, &entries, &reader, &self.estate.top),
+            edited: drift::edited(&document, &entries)
+                .iter()
+                .map(|address| reader.secrets.redact(address).into_owned())
+                .collect(),
             warnings: report.warnings(root, &secrets),
             unresolved: self.estate.hidden_reads(at, &seen.reads),
             limits: request.limits.to_vec(),

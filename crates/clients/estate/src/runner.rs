@@ -225,7 +225,8 @@ impl<'a> Runner<'a> {
         Some(LinkedState::new(upstream, spellings.collect(), &known.collect()))
     }
 
-    /// Marks the drift that is forced, and plans again without the objects that are kept as they are.
+    /// Marks the drift that is forced, and plans again without the objects that are kept as they are. The program leaves
+    /// out their dependents too. If one of those is edited, nothing is kept, and the drift stops the apply.
     async fn settle_drift(
         &self,
         at: usize,
@@ -234,8 +235,9 @@ impl<'a> Runner<'a> {
         mut plan: RootPlan,
     ) -> Result<RootPlan, Failure> {
         self.mark_forced(&mut plan);
-        let kept =
-            plan.drift.iter().filter(|drift| self.options.keeps_drift && drift.stops() && !drift.is_edited);
+        let kept = plan.drift.iter().filter(|drift| {
+            self.options.keeps_drift && drift.stops() && !plan.edited.contains(&drift.address)
+        });
         let mut limits: Vec<String> = kept.map(|drift| drift.address.clone()).collect();
         if limits.is_empty() {
             return Ok(plan);
@@ -252,6 +254,12 @@ impl<'a> Runner<'a> {
         let left_out =
             plan.changes.iter().filter(|own| rest.changes.iter().all(|other| other.address != own.address));
         let names: Vec<&str> = left_out.map(|own| own.address.as_str()).collect();
+        if let Some(name) = names.iter().find(|name| plan.edited.contains(**name)) {
+            let warning =
+                format!("the edit of `{name}` depends on drift, so `--on-drift keep` keeps nothing");
+            plan.warnings.push(warning);
+            return Ok(plan);
+        }
         if !names.is_empty() {
             rest.warnings
                 .push(format!("`--on-drift keep` leaves out the changes of `{}`", names.join("`, `")));

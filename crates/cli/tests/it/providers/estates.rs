@@ -105,6 +105,9 @@ fn is_planned_applied_and_destroyed(program: Program) {
     assert!(repository.run(3, "apply --all --yes").contains("--force=app/local_file.firewall"));
     repository.run(0, "apply --all --yes --on-drift keep");
     assert_eq!(fs::read_to_string(&firewall).expect("the file"), "allow all");
+    let dependent = r#"resource "terraform_data" "rule" { input = local_file.firewall.id }"#;
+    fs::write(repository.path("repo/app/main.tf"), [APP, dependent].concat()).expect("written");
+    repository.run(3, "apply --all --yes --on-drift keep");
     repository.run(0, "apply --all --yes --force=app/local_file.firewall");
 
     assert!(repository.run(2, "plan --all --submit").contains("import terraform"));

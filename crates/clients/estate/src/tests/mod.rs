@@ -1,5 +1,6 @@
 //! Repositories in temporary directories. Those that run use the real program, with `terraform_data` for objects.
 
+mod edits;
 mod links;
 mod runs;
 
