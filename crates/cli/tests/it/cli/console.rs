@@ -4,6 +4,19 @@ use crate::common::{Agent, Home};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::Duration;
+
+/// A stack with a file, whose time to live is one second.
+const SHORT_LIVED: &str = r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {
+  new formae.Stack { label = "trial"; policies { new formae.TTLPolicy { ttl = 1.s } } }
+  new formae.Target { label = "here"; config = new target.Config { root = "ROOT" } }
+  new fs.File { label = "data"; path = "data"; content = "kept" }
+}
+"#;
 
 /// Sends a request as a page of the console would, and returns the whole response.
 fn send(address: &str, line: &str, cookie: &str, body: &str) -> String {
@@ -21,7 +34,8 @@ fn send(address: &str, line: &str, cookie: &str, body: &str) -> String {
 
 #[test]
 fn the_console_opens_without_any_set_up() {
-    let home = Home::new();
+    let mut home = Home::new();
+    home.set("FORMWORK_TEST_TICK_MS", "100");
     let refused = home.run(&["console", "--listen", "0.0.0.0:0"]);
     assert!(refused.stderr.contains("must be a loopback address"), "{refused:?}");
     let mut child = home.command(&["console", "--listen", "127.0.0.1:0"]).spawn().expect("it starts");
@@ -46,6 +60,14 @@ fn the_console_opens_without_any_set_up() {
     let overview = send(address, "GET /api/v1/overview", cookie.expect(&signed_in), "");
     assert!(overview.contains("notes"), "{overview}");
 
+    // Looking destroys nothing: only a server runs stack policies.
+    let root = home.path().join("root");
+    std::fs::create_dir(&root).expect("created");
+    home.run(&["project", "init", ".", "--include", "local"]).ok();
+    home.write("main.pkl", SHORT_LIVED.replace("ROOT", &root.display().to_string()));
+    home.run(&["apply", "--yes"]).ok();
+    std::thread::sleep(Duration::from_millis(1500));
+
     let start = format!("http://{address}/ui/#code=");
     assert!(home.run(&["console"]).ok().stdout.starts_with(&start), "it uses the console that is open");
     let token = std::fs::read_to_string(home.data().join("admin.token")).expect("the token file");
@@ -55,6 +77,7 @@ fn the_console_opens_without_any_set_up() {
     assert!(remote.ok().stdout.starts_with(&start) && !laptop.data().exists());
     home.run(&["agent", "stop"]).ok();
     assert_eq!(agent.ended(), Some(0));
+    assert!(root.join("data").exists());
 }
 
 #[cfg(feature = "agents")]

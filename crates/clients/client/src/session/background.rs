@@ -7,6 +7,7 @@
 //! *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and reaping stops managing the resources
 //! of a target that stays unreachable.
 
+use super::host::Role;
 use super::jobs::Jobs;
 use formwork_config::Settings;
 use formwork_control::{
@@ -22,8 +23,9 @@ const MAX_REAP_INTERVAL: Duration = Duration::from_secs(300);
 /// The interval between purges of expired content.
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
-/// Runs the periodic jobs until it is dropped. An agent does not claim a job that its settings turn off.
-pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jobs: &Jobs<'_>) {
+/// Runs the periodic jobs until it is dropped. An agent does not claim a job that its settings turn off, and only a
+/// server claims those that change stacks.
+pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jobs: &Jobs<'_>, role: Role) {
     let syncing = async {
         if cadence(settings).is_on() {
             jobs.run("sync", || sync(control, settings)).await;
@@ -34,11 +36,18 @@ pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jo
             jobs.run("discovery", || discover(control, interval, settings.tick)).await;
         }
     };
+    let changing = async {
+        if role == Role::Server {
+            tokio::join!(
+                jobs.run("policies", || act_on_policies(control, settings.tick)),
+                jobs.run("reaping", || reap(control, settings)),
+            );
+        }
+    };
     tokio::join!(
         syncing,
         discovering,
-        jobs.run("policies", || act_on_policies(control, settings.tick)),
-        jobs.run("reaping", || reap(control, settings)),
+        changing,
         jobs.run("purge", || purge_regularly(control)),
         jobs.keep_leases(),
     );

@@ -71,6 +71,7 @@ pub enum Role {
     /// All commands of the data directory. It resumes the interrupted operations of servers, and ends the others.
     Server,
     /// Browsers. Commands run beside it, with their own variables, and it resumes nothing that they leave behind.
+    /// It reads objects in the background, but changes them only on request.
     Console,
     /// Its own command.
     Command,
@@ -412,8 +413,8 @@ impl Host {
         let work = async {
             tokio::select! {
                 () = self.keep_recovering() => {}
-                () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
-                () = Box::pin(self.agents.serve()) => {}
+                () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs, self.role)) => {}
+                () = Box::pin(self.serve_agents(settings.tick)) => {}
             }
             // Only a rotated key ends the work. The server stays up, so that clients and readiness probes learn why.
             tracing::error!(
@@ -427,6 +428,18 @@ impl Host {
         }
         jobs.release().await;
         self.stop().await;
+    }
+
+    /// Does the queued work of deployed agents, and never returns. Like a command, a console only sends webhook
+    /// deliveries: a schedule or a queued run can call tools.
+    async fn serve_agents(&self, tick: Duration) {
+        if self.role == Role::Server {
+            return self.agents.serve().await;
+        }
+        loop {
+            tokio::time::sleep(tick).await;
+            self.agents.send_deliveries().await;
+        }
     }
 
     /// Resumes interrupted operations at intervals. Returns only if the instance key was rotated.
