@@ -22,6 +22,8 @@ pub(crate) struct RoutedCall {
     pub(crate) body: Result<Option<Value>, String>,
     /// Whether the response may take as long as the work does.
     pub(crate) is_patient: bool,
+    /// Whether a `status` in the response is that of the work which the request has started or continued.
+    pub(crate) reports_work: bool,
 }
 
 /// Without the body, which may hold credentials.
@@ -138,7 +140,10 @@ pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<RoutedCall> {
         _ => HttpMethod::Post,
     };
     let body = members.map(|members| spec.body.is_some().then_some(Value::Object(members)));
-    Some(RoutedCall { method, path, query, body, is_patient: spec.admission == Admission::Patient })
+    let is_patient = spec.admission == Admission::Patient;
+    // A tool's result has whatever fields the tool chooses.
+    let reports_work = is_patient && spec.operation_id != "callTool";
+    Some(RoutedCall { method, path, query, body, is_patient, reports_work })
 }
 
 #[cfg(all(test, feature = "agents"))]
@@ -151,6 +156,18 @@ mod tests {
         match parse(line.split(' ').map(Into::into), |_| Vec::new()).expect(line).command {
             Command::Routed(call) => call,
             other => panic!("{line}: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_read_and_a_tool_report_no_work_of_their_own() {
+        for (line, expected) in [
+            ("f start-run --orchestration-id o --wait", true),
+            ("f fire-trigger t", true),
+            ("f get-document-status d", false),
+            ("f call-tool t", false),
+        ] {
+            assert_eq!(call(line).reports_work, expected, "{line}");
         }
     }
 

@@ -171,7 +171,7 @@ fn a_schedule_acts_as_the_deployer_and_no_secret_leaves_by_another_way() {
 
     let to_tool = ask(&home, &format!("fire-trigger {}", text(&outputs, "to_tool")));
     assert_eq!(to_tool["result"]["output"], json!(["(secret)", { "pin": "(secret)" }]), "{to_tool:#}");
-    let to_agent = ask(&home, &format!("fire-trigger {}", text(&outputs, "to_agent")));
+    let to_agent = home.run(&["fire-trigger", text(&outputs, "to_agent")]).exits(1).json();
     assert_eq!(to_agent["error"]["code"], "TRIGGER_INPUT_INVALID");
 
     wait_for("the next minute", || !provider.requests_to(&format!("/{path}")).is_empty());
