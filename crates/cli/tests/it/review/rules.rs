@@ -63,6 +63,11 @@ fn a_rule_whose_names_match_nothing_does_not_pass_in_silence() {
     assert!(stderr.contains("`NOWHERE::Storage::Bucket`, which no plugin has"), "{stderr}");
     assert!(stderr.contains("`small` rejects `one`"), "{stderr}");
 
+    // The name is far from every real one, and the rule has no `types`.
+    write("", r#"c.get("gigabytes_held")"#);
+    let stderr = run(&home, "plan main.pkl").exits(1).stderr;
+    assert!(stderr.contains("reads `gigabytes_held`, which no type has"), "{stderr}");
+
     for read in [r#"c.before.getOrNull("szie")"#, r#"c.get("sz" + "ie")"#] {
         write(r#"types { "*::Bucket"; "not_installed" }"#, read);
         for (command, code) in [("plan main.pkl", 1), ("rules test", 0)] {

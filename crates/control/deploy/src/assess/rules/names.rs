@@ -107,23 +107,20 @@ impl NameCheck<'_> {
         let missing = deepest?;
         // A rule that has the near name too may mean the property of an unknown type with this one.
         let near = missing.suggestion.as_deref().and_then(|near| near.rsplit('.').next());
-        let is_typo = near.is_some_and(|key| has_all_types || !self.mentions_key(key));
-        // A rule for all types may be shared with projects that have other plugins.
-        let is_missing = missing.depth == 0 && !is_for_all;
+        let is_typo = near.is_some_and(|key| !self.mentions_key(key));
         // The path may belong to a type whose plugin is missing, unless the rule has nothing else to read of a known
         // one.
         let is_explained = !has_all_types && !self.judged_types().any(|name| self.reads_nothing_of(name));
         if is_explained && !is_typo {
             return None;
         }
-        let is_problem = missing.is_certain && (is_typo || is_missing);
         let owner = match &self.settings.types[..] {
             _ if is_for_all => "no type has".to_owned(),
             [only] if !only.contains('*') => format!("`{only}` does not have"),
             _ => "none of its types has".to_owned(),
         };
         // Without a plan this is only a warning, which must not read as harmless.
-        let effect = if self.judged.is_some() || !is_problem || !self.settings.rejects {
+        let effect = if self.judged.is_some() || !missing.is_certain || !self.settings.rejects {
             ""
         } else if is_for_all {
             ", so it may stop every plan that it judges"
@@ -136,7 +133,7 @@ impl NameCheck<'_> {
             || "use the name that a forma or a plan has for the property".to_owned(),
             |near| format!("did you mean `{near}`?"),
         );
-        let rejects = is_problem && self.settings.rejects && self.judged_types().next().is_some();
+        let rejects = missing.is_certain && self.settings.rejects && self.judged_types().next().is_some();
         Some(with_level(undecided(Path::root(), message), rejects).hint(hint))
     }
 
