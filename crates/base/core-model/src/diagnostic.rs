@@ -122,8 +122,7 @@ impl Diagnostic {
 
     /// Whether the cause is a restriction on the evaluation (a confinement), and not a mistake in the source.
     pub fn is_refusal(&self) -> bool {
-        use DiagnosticDetail::{Refused, RefusedEnvironmentVariable, RefusedOutputs};
-        matches!(self.detail, Some(Refused | RefusedEnvironmentVariable | RefusedOutputs))
+        matches!(self.detail, Some(DiagnosticDetail::Refused | DiagnosticDetail::RefusedEnvironmentVariable))
     }
 
     /// Adds a precise code, which must refine the diagnostic's `code`.

@@ -65,8 +65,6 @@ pub enum DiagnosticDetail {
     Refused,
     /// A confinement keeps the forma from an environment variable.
     RefusedEnvironmentVariable,
-    /// The top-level `outputs` is ignored only because a confinement has refused something.
-    RefusedOutputs,
     /// The supervisor of a command does not allow a lookup.
     DisallowedLookup,
     /// A YAML document has a tag that is not supported.
