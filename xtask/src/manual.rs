@@ -5,9 +5,9 @@ use crate::{TaskError, root};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const MOST_PAGES: usize = 120;
+const MOST_PAGES: usize = 112;
 /// Words are counted outside code blocks, comments and generated pages.
-const MOST_WORDS: usize = 100_000;
+const MOST_WORDS: usize = 62_000;
 const GENERATED: [&str; 6] = [
     "docs/reference/cli.md",
     "docs/reference/environment.md",
