@@ -115,6 +115,7 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
     }
     batches.push(Batch::sweep(&format!("versus-helm testing/edits/chart --edits 5 --seed {round}")));
     // These are the same in every round, so they run only once.
+    batches.push(Batch::test("slow_ --ignored", Vec::new()));
     batches.push(Batch::test("::v1_30:: --ignored", Vec::new()));
     batches.push(Batch::test("thirty_previews --ignored", Vec::new()));
     batches.push(Batch::test("no_canary_from_any_entrance --ignored", Vec::new()));

@@ -45,7 +45,8 @@ fn restores_and_rollbacks_of_files_name_exactly_their_differences() {
 }
 
 #[test]
-fn everyday_edits_on_postgresql_lose_nothing() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_everyday_edits_on_postgresql_lose_nothing() {
     // Other tests connect to every database of the shared server, which would block a drop.
     let (Ok(home), Ok(other)) = (TestPostgres::start(), TestPostgres::start()) else {
         return eprintln!("skipped: PostgreSQL did not start");
@@ -54,13 +55,15 @@ fn everyday_edits_on_postgresql_lose_nothing() {
 }
 
 #[test]
-fn everyday_edits_on_kubernetes_lose_nothing() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_everyday_edits_on_kubernetes_lose_nothing() {
     let (Some(home), Some(other)) = (Cluster::shared(34), Cluster::shared(30)) else { return };
     assert_passes(Servers::Kubernetes([home, other]), &[1]);
 }
 
 #[test]
-fn the_same_edits_end_as_well_as_with_opentofu() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_the_same_edits_end_as_well_as_with_opentofu() {
     if or_skip(Terraform::locate()).is_none() {
         return;
     }
@@ -75,7 +78,8 @@ fn the_same_edits_end_as_well_as_with_opentofu() {
 }
 
 #[test]
-fn a_charts_edits_and_failed_upgrades_end_as_with_helm() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_charts_edits_and_failed_upgrades_end_as_with_helm() {
     let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(3).locate())) else { return };
     let comparison = versus_helm::Comparison {
         formwork: Path::new(env!("CARGO_BIN_EXE_formwork")),
@@ -95,7 +99,8 @@ fn a_charts_edits_and_failed_upgrades_end_as_with_helm() {
 }
 
 #[test]
-fn a_charts_next_version_and_its_removal_end_as_with_helm() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_charts_next_version_and_its_removal_end_as_with_helm() {
     let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(4).locate())) else { return };
     let comparison = versus_helm::Comparison {
         formwork: Path::new(env!("CARGO_BIN_EXE_formwork")),

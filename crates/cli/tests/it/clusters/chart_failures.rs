@@ -30,7 +30,8 @@ fn rule_in(shown: &str) -> &str {
 }
 
 #[test]
-fn a_restore_returns_the_objects_of_hooks() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_restore_returns_the_objects_of_hooks() {
     let Some(shop) = Shop::new(3) else { return };
     let project = &shop.project;
     let hooks = r#"
@@ -170,7 +171,8 @@ spec:
 }
 
 #[test]
-fn a_rejected_update_after_a_takeover_leaves_no_drift() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_rejected_update_after_a_takeover_leaves_no_drift() {
     let Some(shop) = Shop::new(3) else { return };
     let project = &shop.project;
     let write = |port: &str, memory: &str| {

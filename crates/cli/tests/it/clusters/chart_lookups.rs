@@ -114,7 +114,8 @@ fn a_machine_that_has_only_read_a_shared_state_may_inspect_a_value() {
 }
 
 #[test]
-fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_chart_inspects_anothers_value_and_the_result_is_secret() {
     let Some(shop) = Shop::new(4) else { return };
     set_their_value(&shop, "user:canary@db");
     let pipelines = [
@@ -187,7 +188,8 @@ fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
 }
 
 #[test]
-fn a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
     let Some(shop) = with_chart(3, &using_their_value(r#"dict "p" $value | toYaml"#)) else { return };
     set_their_value(&shop, "p@ss-word");
     apply(&shop, "");
@@ -201,7 +203,8 @@ fn a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
 }
 
 #[test]
-fn a_value_is_copied_before_the_same_apply_overwrites_it() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_value_is_copied_before_the_same_apply_overwrites_it() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "key" | dig "data" "word" "" }}
 {apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: {{ .Values.word }} }}
@@ -215,7 +218,8 @@ fn a_value_is_copied_before_the_same_apply_overwrites_it() {
 }
 
 #[test]
-fn a_charts_guard_holds_even_if_it_needs_a_real_value() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_charts_guard_holds_even_if_it_needs_a_real_value() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "db" }}
 {{- $word := dig "data" "word" (randAlpha 16 | b64enc) $old | b64dec | FUNCTION }}
@@ -230,7 +234,8 @@ fn a_charts_guard_holds_even_if_it_needs_a_real_value() {
 }
 
 #[test]
-fn a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "file" "e30=" | b64dec | fromJson }}
 {{- $word := .Values.word | default $old.word | default FALLBACK }}
@@ -257,7 +262,8 @@ const AUTHORITY: &str = r#"
 {{- end }}"#;
 
 #[test]
-fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
     let Some(shop) = with_chart(3, AUTHORITY) else { return };
     let certificates = || ["ca", "web"].map(|name| secret(&shop, name, "crt"));
     apply(&shop, "");
@@ -311,7 +317,8 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
 }
 
 #[test]
-fn a_plan_without_the_authority_neither_replaces_it_nor_stays_frozen() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_plan_without_the_authority_neither_replaces_it_nor_stays_frozen() {
     let state = r#"
 ---
 apiVersion: v1
@@ -337,7 +344,8 @@ data: {state: {{ empty (lookup "v1" "Secret" .Release.Namespace "ca") | ternary 
 }
 
 #[test]
-fn a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
     let Some(shop) = with_chart(3, DATABASE) else { return };
     apply(&shop, "");
     shop.write_own(&DATABASE.replace("@db", "@replica"));
@@ -349,7 +357,8 @@ fn a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
 }
 
 #[test]
-fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
     let Some(shop) = with_chart(3, DATABASE) else { return };
     let project = &shop.project;
     apply(&shop, "");
@@ -391,7 +400,8 @@ fn a_checksum_of_yaml_follows_a_value_that_needs_quotes() {
 }
 
 #[test]
-fn a_key_beside_one_that_the_chart_checks_can_change() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_key_beside_one_that_the_chart_checks_can_change() {
     let template = r#"
 {{- $word := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" | b64dec }}
 {{- if ne (len $word) 16 }}{{ $word = randAlpha 16 }}{{ end }}
@@ -406,7 +416,8 @@ fn a_key_beside_one_that_the_chart_checks_can_change() {
 }
 
 #[test]
-fn a_chart_searches_a_long_listing() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_chart_searches_a_long_listing() {
     let template = r#"
 {{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items }}{{ if eq .metadata.name "other-3" }}
 {apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {result: {{ .metadata.name }} }}

@@ -85,7 +85,8 @@ fn an_element_that_no_read_returns_is_not_drift() {
 }
 
 #[test]
-fn a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
     let tuned = |order: &str| {
         format!(
             r##"store; new endpoint.Endpoint {{ label = "tune"; path = "sys/mounts/store/tune"; {order}
@@ -104,7 +105,8 @@ fn a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
 }
 
 #[test]
-fn an_opened_port_is_drift_and_the_stacks_own_rules_are_not() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_an_opened_port_is_drift_and_the_stacks_own_rules_are_not() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"
 import "@tfaws/security/group.pkl" as security_group
@@ -129,7 +131,8 @@ local ssh = new security_group_rule.GroupRule {
 }
 
 #[test]
-fn a_named_force_removes_an_inline_policy_and_a_route_that_were_added_by_hand() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_named_force_removes_an_inline_policy_and_a_route_that_were_added_by_hand() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r##"import "@tfaws/tfaws.pkl"
 import "@tfaws/iam/role.pkl"
@@ -225,7 +228,8 @@ fn only_a_write_that_declares_a_set_is_read_back() {
 }
 
 #[test]
-fn no_edit_silently_overwrites_an_s3_object_that_another_system_uploads() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_no_edit_silently_overwrites_an_s3_object_that_another_system_uploads() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"
 import "@tfaws/s3/object.pkl" as s3

@@ -137,7 +137,8 @@ forma {
 }
 
 #[test]
-fn postgresql_roles_and_databases() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_postgresql_roles_and_databases() {
     let forma = r#"
 import "@tfpostgresql/database/database.pkl"
 import "@tfpostgresql/role/role.pkl"
@@ -290,7 +291,8 @@ forma {
 }
 
 #[test]
-fn killing_an_apply_doubles_and_orphans_nothing() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_killing_an_apply_doubles_and_orphans_nothing() {
     let sweep = BridgeSweep {
         kills: 3,
         seed: 1,

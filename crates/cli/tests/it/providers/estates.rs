@@ -124,6 +124,7 @@ fn an_untouched_repository_is_planned_applied_and_destroyed_with_opentofu() {
 }
 
 #[test]
-fn an_untouched_repository_is_planned_applied_and_destroyed_with_terraform() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_an_untouched_repository_is_planned_applied_and_destroyed_with_terraform() {
     is_planned_applied_and_destroyed(Program::Terraform);
 }

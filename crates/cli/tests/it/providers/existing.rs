@@ -386,7 +386,8 @@ fn a_grant_is_imported_only_if_it_is_as_declared() {
 
 /// The cases of AWS share one project, since its provider takes seconds to start.
 #[test]
-fn defaults_parts_and_attachments_on_aws_are_not_found() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_defaults_parts_and_attachments_on_aws_are_not_found() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let Some(site) = Site::with_aws(&moto) else { return };
     let aws = |statements: &str| moto.python(statements).expect("an answer").trim().to_owned();

@@ -61,7 +61,8 @@ forma {{
 }
 
 #[test]
-fn a_user_is_discovered_once_and_imported_once_whether_or_not_the_account_is_known() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_user_is_discovered_once_and_imported_once_whether_or_not_the_account_is_known() {
     for settings in ["", "skipRequestingAccountId = true; skipCredentialsValidation = true"] {
         let Some(account) = Account::start(settings) else { return };
         account.apply(&[]).unwrap();

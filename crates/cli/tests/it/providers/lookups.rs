@@ -145,7 +145,8 @@ fn lines_of_code(directory: &Path, extension: &str) -> usize {
 }
 
 #[test]
-fn the_network_example_follows_its_zones_on_the_emulator() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_the_network_example_follows_its_zones_on_the_emulator() {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/network");
     assert!(lines_of_code(&example, "pkl") <= lines_of_code(&example, "tf"));
     let Some(moto) = or_skip(Moto::start()) else { return };

@@ -142,7 +142,8 @@ impl World {
 const DOWN: OperationErrorCode = OperationErrorCode::ServiceUnavailable;
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_at_a_hundred_calls_a_second_are_seen_within_two_minutes_and_slow_no_deploy() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+async fn slow_ten_thousand_at_a_hundred_calls_a_second_are_seen_within_two_minutes_and_slow_no_deploy() {
     let world = World::with(Cloud { rate: 100, ..Cloud::default() }, forma("a", 10_000)).await;
     let began = Instant::now();
     assert_eq!(world.sync().await.as_left, 10_000);

@@ -127,7 +127,8 @@ output "copy" { value = terraform_data.copy.output }
 }
 
 #[test]
-fn drift_is_forced_and_kept_by_address() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_drift_is_forced_and_kept_by_address() {
     let Some(root) = Root::new(Program::OpenTofu, FILES) else { return };
     let files = || ["infra/a.txt", "infra/b.txt"].map(|file| root.0.read(file).expect("it exists"));
     root.run(0, "apply --yes", None);
@@ -156,7 +157,8 @@ fn drift_is_forced_and_kept_by_address() {
 }
 
 #[test]
-fn an_ephemeral_variable_is_taken_anew_by_each_command() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_an_ephemeral_variable_is_taken_anew_by_each_command() {
     let Some(root) = Root::new(Program::Terraform, FILES) else { return };
     root.write("infra/main.tf", &format!("{FILES}{TOKEN}"));
     let log_in = |token: &'static str| {

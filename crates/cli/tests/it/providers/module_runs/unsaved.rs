@@ -44,7 +44,8 @@ fn an_unsaved_object_is_adopted_with_opentofu() {
 }
 
 #[test]
-fn an_unsaved_object_is_adopted_with_terraform() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_an_unsaved_object_is_adopted_with_terraform() {
     an_unsaved_object_is_adopted(Program::Terraform);
 }
 

@@ -81,7 +81,8 @@ fn a_root_without_providers_runs_on_a_machine_that_has_none() {
 }
 
 #[test]
-fn an_edit_repairs_applied_code_that_no_longer_plans() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_an_edit_repairs_applied_code_that_no_longer_plans() {
     let main = r#"
 terraform {
   required_providers {

@@ -21,7 +21,8 @@ fn a_root_module_is_translated_with_opentofu() {
 }
 
 #[test]
-fn a_root_module_is_translated_with_terraform() {
+#[ignore = "`cargo xtask sweep all` runs it"]
+fn slow_a_root_module_is_translated_with_terraform() {
     a_root_module_keeps_its_loops_references_guards_and_module_calls(Program::Terraform);
 }
 
