@@ -102,11 +102,29 @@ pub(crate) fn edited(plan: &Value, entries: &BTreeMap<String, Value>) -> BTreeSe
         let is = &change["before"];
         let was = applied.get(address).copied().unwrap_or(is);
         let is_new = was.is_null() || entry["previous_address"].is_string() || !change["importing"].is_null();
-        if is_new || differences(was, &change["after"], &[]).iter().any(|path| sets_anew(entry, is, path)) {
+        let (planned, unknown) = (&change["after"], &change["after_unknown"]);
+        let is_edit = |path: &Vec<String>| {
+            !may_equal(at(planned, path), at(unknown, path), at(was, path)) && sets_anew(entry, is, path)
+        };
+        if is_new || differences(was, planned, &[]).iter().any(is_edit) {
             edited.insert(address.clone());
         }
     }
     edited
+}
+
+/// Whether a planned value equals another in all but its `unknown` parts.
+fn may_equal(planned: &Value, unknown: &Value, other: &Value) -> bool {
+    match (planned, other) {
+        _ if *unknown == true => true,
+        (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
+            (0..items.len()).all(|index| may_equal(&items[index], &unknown[index], &others[index]))
+        }
+        (Value::Object(_), Value::Object(_)) => {
+            keys([planned, other]).into_iter().all(|key| may_equal(&planned[key], &unknown[key], &other[key]))
+        }
+        _ => is_alike(planned, other),
+    }
 }
 
 /// Whether the entry of an object gives a path a known value that differs from the `live` one.
