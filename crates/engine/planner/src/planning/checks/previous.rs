@@ -140,7 +140,8 @@ fn is_inside_leaf<L: Clone>(value: &Tree<L>, path: &Path) -> bool {
     is_inside
 }
 
-/// Whether a path leads through a list element that is stored at another position, and has left that.
+/// Whether a path leads through a list element that is stored at another position, has left that, and has another
+/// value there.
 fn has_moved(declared: &Expr, stored: &Stored, segments: &[Segment]) -> bool {
     let Some((first, rest)) = segments.split_first() else { return false };
     let child = match (declared, stored, first) {
@@ -151,9 +152,11 @@ fn has_moved(declared: &Expr, stored: &Stored, segments: &[Segment]) -> bool {
             let fits_at = |now: usize, before: usize| {
                 items.get(now).zip(earlier.get(before)).is_some_and(|(item, sent)| fits(item, sent))
             };
-            if !fits_at(own, own)
-                && (0..earlier.len()).any(|other| fits_at(own, other) && !fits_at(other, other))
-            {
+            let kept_at = |index: usize| Some(subtree(earlier.get(index)?, rest)?.comparable());
+            let was_at = |other: usize| {
+                fits_at(own, other) && !fits_at(other, other) && kept_at(other) != kept_at(own)
+            };
+            if !fits_at(own, own) && (0..earlier.len()).any(was_at) {
                 return true;
             }
             items.get(own).zip(earlier.get(own))
