@@ -67,6 +67,8 @@ fn a_rule_whose_names_match_nothing_does_not_pass_in_silence() {
     write("", r#"c.get("gigabytes_held")"#);
     let stderr = run(&home, "plan main.pkl").exits(1).stderr;
     assert!(stderr.contains("reads `gigabytes_held`, which no type has"), "{stderr}");
+    write("", r#"(if (c.type == "NOWHERE::Storage::Bucket") c.get("acl") else c.get("size") + 100)"#);
+    run(&home, "plan main.pkl").ok();
 
     for read in [r#"c.before.getOrNull("szie")"#, r#"c.get("sz" + "ie")"#] {
         write(r#"types { "*::Bucket"; "not_installed" }"#, read);

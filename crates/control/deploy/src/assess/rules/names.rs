@@ -38,7 +38,9 @@ impl NameCheck<'_> {
         let mut unknown_types: Vec<&str> = (self.settings.types.iter().map(String::as_str))
             .filter(|pattern| !self.judged_types().any(|name| name == *pattern) && !self.known.has(pattern))
             .collect();
-        let has_all_types = unknown_types.is_empty();
+        // A rule may also name a type in a comparison with that of the change.
+        let mut compared = self.mentions.words.iter().filter(|word| word.contains("::"));
+        let has_all_types = unknown_types.is_empty() && compared.all(|name| self.known.has(name));
         unknown_types
             .retain(|pattern| !self.settings.optional_types.iter().any(|optional| optional == pattern));
         let mut found = Vec::from_iter(self.unknown_types(&unknown_types));
