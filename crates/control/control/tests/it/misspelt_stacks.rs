@@ -28,7 +28,8 @@ async fn every_kind_of_reference_gets_the_nearest_stack() {
     for forma in [
         referring("a-dev", "prodcution", "Clear"),
         with(site("a-dev"), "/Resources/0/DependsOn", json!([on])),
-        with(site("a-dev"), "/Stacks/0/Outputs", value),
+        with(site("a-dev"), "/Stacks/0/Outputs", value.clone()),
+        with(site("a-dev"), "/Outputs", value),
     ] {
         assert_eq!(hint(&world, &world.admin, forma).await.as_deref(), Some(HINT));
     }

@@ -264,8 +264,7 @@ pub(crate) async fn load_referred(
 /// Checks the outputs of a forma. Returns a warning for each secret one that is left out.
 ///
 /// # Errors
-/// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
-/// output that is a warning.
+/// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state.
 pub(crate) async fn check_outputs(
     services: &Services,
     principal: &Principal,
@@ -301,10 +300,7 @@ pub(crate) async fn check_outputs(
         }
         if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
             let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
-            // A top-level `outputs` may be a helper value of a forma that is older than outputs.
-            let report: fn(ErrorCode, Path, String) -> Diagnostic =
-                if Path::of(["Stacks"]).contains(&path) { Diagnostic::error } else { Diagnostic::warning };
-            let mut diagnostic = report(ErrorCode::UnknownReference, path, message).at(place);
+            let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path, message).at(place);
             if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
                 referred.insert(stack.name.to_string());
                 diagnostic.detail =
@@ -313,21 +309,15 @@ pub(crate) async fn check_outputs(
             found.push(diagnostic);
         }
     }
-    let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {
-        Err(ControlError::invalid_template(&found))
-    } else {
-        Ok(found.iter().cloned().collect())
-    };
-    // Suggest a stack for each missing one, in the error or in the warnings.
-    if !referred.is_empty() {
-        let reported = match &mut outcome {
-            Ok(warnings) => warnings,
-            Err(error) => &mut error.diagnostics,
-        };
-        let labels = StackLabels { declared: stack_labels(forma), referred };
-        labels.suggest(services, principal, project, reported).await?;
+    if !found.has_errors() {
+        return Ok(found.iter().cloned().collect());
     }
-    outcome
+    let mut error = ControlError::invalid_template(&found);
+    if !referred.is_empty() {
+        let labels = StackLabels { declared: stack_labels(forma), referred };
+        labels.suggest(services, principal, project, &mut error.diagnostics).await?;
+    }
+    Err(error)
 }
 
 /// The stored outputs that a forma of the caller could declare again, and the names of the others.
