@@ -68,12 +68,13 @@ async def test_diagnostics_equal_those_of_validate(tmp_path: Path) -> None:
             broken = text.replace(part, mistake)
             if part == "  page\n":
                 broken = broken.replace('content = "other"', "content = page.res.content")
-            it.edit(main, broken)
             main.write_text(broken)
             ran = await asyncio.to_thread(home.run, main.parent, "validate", "--json", check=False)
             details = json.loads(ran.stdout)["error"]["meta"]["details"]
             expected = {(one["line"], one["column"], one["message"].splitlines()[0]) for one in details}
-            assert expected and errors(await it.checked(main)) == expected, mistake
+            it.edit(main, broken)
+            found = await it.checked(main)
+            assert expected and errors(found) == expected, (mistake, [one.message for one in found])
 
 
 async def test_an_unsaved_edit_of_an_import_changes_the_diagnostics(tmp_path: Path) -> None:
