@@ -131,6 +131,6 @@ mod tests {
         );
         assert_eq!(excess(&pages), None);
         pages.insert("docs/b.md", "| word |\n|---|\n".to_owned());
-        assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 100001 words")));
+        assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 62001 words")));
     }
 }
