@@ -73,7 +73,7 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
         members.insert(VERSION.to_owned(), document.system.get(VERSION).cloned().unwrap_or_default());
     }
     for extra in entry.kind().list_extra_fields() {
-        members.insert(extra.name.to_owned(), (extra.value)(&document.system));
+        members.insert(extra.name.to_owned(), extra.value_in(&document.system));
     }
     // This hook overwrites the placeholders of some extra fields.
     entry.kind().add_derived_fields(&shown, &mut members);

@@ -384,8 +384,34 @@ pub(crate) struct Extra {
     pub(crate) name: &'static str,
     pub(crate) kind: &'static str,
     pub(crate) nullable: bool,
-    /// From the object's system part.
-    pub(crate) value: fn(&serde_json::Map<String, Json>) -> Json,
+    /// Without it, the value is the member `name` of the system part.
+    pub(crate) value: Option<ComputeExtra>,
+}
+
+/// Computes the value of an [`Extra`] from the system part.
+type ComputeExtra = fn(&serde_json::Map<String, Json>) -> Json;
+
+impl Extra {
+    /// Shows the member of the system part that has this name, or null.
+    pub(crate) const fn new(name: &'static str, kind: &'static str) -> Self {
+        Self { name, kind, nullable: true, value: None }
+    }
+
+    pub(crate) const fn never_null(self) -> Self {
+        Self { nullable: false, ..self }
+    }
+
+    /// Computes the value from the whole system part instead.
+    pub(crate) const fn computed(self, value: ComputeExtra) -> Self {
+        Self { value: Some(value), ..self }
+    }
+
+    pub(crate) fn value_in(&self, system: &serde_json::Map<String, Json>) -> Json {
+        match self.value {
+            Some(compute) => compute(system),
+            None => system.get(self.name).cloned().unwrap_or_default(),
+        }
+    }
 }
 
 /// A type with everything that is computed from its definition once.

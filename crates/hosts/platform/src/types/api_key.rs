@@ -48,26 +48,12 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 static EXTRAS: [Extra; 4] = [
-    Extra { name: USER_ID, kind: "string", nullable: false, value: |system| of_system(system, USER_ID) },
-    Extra {
-        name: KEY_PREFIX,
-        kind: "string",
-        nullable: false,
-        value: |system| of_system(system, KEY_PREFIX),
-    },
-    Extra {
-        name: EXPIRES_AT,
-        kind: "string",
-        nullable: true,
-        value: |system| json!(expires_at(system).map(iso)),
-    },
+    Extra::new(USER_ID, "string").never_null(),
+    Extra::new(KEY_PREFIX, "string").never_null(),
+    Extra::new(EXPIRES_AT, "string").computed(|system| json!(expires_at(system).map(iso))),
     // It depends on the key's owner, so the server fills it in.
-    Extra { name: "status", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra::new("status", "string").computed(|_| Json::Null),
 ];
-
-fn of_system(system: &Map<String, Json>, name: &str) -> Json {
-    system.get(name).cloned().unwrap_or_default()
-}
 
 fn expires_at(system: &Map<String, Json>) -> Option<Timestamp> {
     system.get(EXPIRES_AT)?.as_i64().map(Timestamp)

@@ -33,12 +33,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 /// An item that was made from a generation names it.
-static EXTRAS: [Extra; 1] = [Extra {
-    name: "source_generation_id",
-    kind: "string",
-    nullable: true,
-    value: |system| system.get("source_generation_id").cloned().unwrap_or_default(),
-}];
+static EXTRAS: [Extra; 1] = [Extra::new("source_generation_id", "string")];
 
 impl PlatformType for DatasetItem {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

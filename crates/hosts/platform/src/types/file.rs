@@ -43,12 +43,7 @@ static DEPENDENTS: [Dependents; 1] = [Dependents {
     rule: DependentRule::Block { code: ErrorCode::FileHasDependents, count: "documentCount", force: false },
 }];
 
-static EXTRAS: [Extra; 1] = [Extra {
-    name: PATH,
-    kind: "string",
-    nullable: true,
-    value: |system| system.get(PATH).cloned().unwrap_or_default(),
-}];
+static EXTRAS: [Extra; 1] = [Extra::new(PATH, "string")];
 
 impl PlatformType for File {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -1,6 +1,6 @@
 //! `generation`: what an agent was asked and answered.
 
-use super::reported::{self, purge, shown};
+use super::reported::{self, purge};
 use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::findings::Refusal;
@@ -15,24 +15,24 @@ pub(crate) struct Generation;
 pub(super) const CONTENT: &[&str] = &["input", "output", "error"];
 
 static EXTRAS: [Extra; 18] = [
-    shown!(PURGED, "string"),
+    Extra::new(PURGED, "string"),
     reported::REDACTED,
-    shown!(reported::PURGER_TYPE, "string"),
-    shown!(reported::PURGER_ID, "string"),
-    shown!("agent_version", "integer"),
-    shown!("started_by_principal_type", "string"),
-    shown!("started_by_principal_id", "string"),
-    shown!("trigger_id", "string"),
-    shown!("orchestration_run_id", "string"),
-    shown!("node_id", "string"),
-    shown!("session_id", "string"),
-    shown!("action_id", "string"),
-    shown!("routing", "object"),
-    shown!("extraction", "object"),
-    shown!("approval_ids", "array"),
-    shown!("warnings", "array"),
-    shown!("started_at", "string"),
-    shown!("completed_at", "string"),
+    Extra::new(reported::PURGER_TYPE, "string"),
+    Extra::new(reported::PURGER_ID, "string"),
+    Extra::new("agent_version", "integer"),
+    Extra::new("started_by_principal_type", "string"),
+    Extra::new("started_by_principal_id", "string"),
+    Extra::new("trigger_id", "string"),
+    Extra::new("orchestration_run_id", "string"),
+    Extra::new("node_id", "string"),
+    Extra::new("session_id", "string"),
+    Extra::new("action_id", "string"),
+    Extra::new("routing", "object"),
+    Extra::new("extraction", "object"),
+    Extra::new("approval_ids", "array"),
+    Extra::new("warnings", "array"),
+    Extra::new("started_at", "string"),
+    Extra::new("completed_at", "string"),
 ];
 
 impl PlatformType for Generation {

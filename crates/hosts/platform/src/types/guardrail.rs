@@ -85,7 +85,7 @@ static DEPENDENTS: [Dependents; 3] = [
 
 static EXTRAS: [Extra; 1] = [
     // Derived from the properties.
-    Extra { name: DOCUMENT, kind: "object", nullable: false, value: |_| Json::Null },
+    Extra::new(DOCUMENT, "object").never_null().computed(|_| Json::Null),
 ];
 
 impl PlatformType for Guardrail {

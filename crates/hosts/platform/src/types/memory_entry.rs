@@ -26,15 +26,10 @@ static ROUTE: RestRoute = RestRoute {
 
 /// Where an entry came from. A changed fact is updated in place, so no entry is invalidated or superseded.
 static EXTRAS: [Extra; 4] = [
-    Extra {
-        name: "source_generation_id",
-        kind: "string",
-        nullable: true,
-        value: |system| system.get("source_generation_id").cloned().unwrap_or_default(),
-    },
-    Extra { name: "source_conversation_id", kind: "string", nullable: true, value: |_| Json::Null },
-    Extra { name: "invalidated_at", kind: "string", nullable: true, value: |_| Json::Null },
-    Extra { name: "superseded_by_entry_id", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra::new("source_generation_id", "string"),
+    Extra::new("source_conversation_id", "string").computed(|_| Json::Null),
+    Extra::new("invalidated_at", "string").computed(|_| Json::Null),
+    Extra::new("superseded_by_entry_id", "string").computed(|_| Json::Null),
 ];
 
 impl PlatformType for MemoryEntry {

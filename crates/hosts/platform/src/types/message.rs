@@ -1,5 +1,6 @@
 //! Messages of sessions and conversations. Routes and agents create these records; templates cannot declare them.
 
+use super::queued;
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
 use crate::definition::{Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
 use crate::document::{Document, OpenedDocument};
@@ -41,41 +42,19 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 static EXTRAS: [Extra; 9] = [
-    Extra {
-        name: "role",
-        kind: "string",
-        nullable: false,
-        value: |system| system.get("role").cloned().unwrap_or_else(|| json!("user")),
-    },
+    Extra::new("role", "string")
+        .never_null()
+        .computed(|system| system.get("role").cloned().unwrap_or_else(|| json!("user"))),
     // SOAT's name of `message`.
-    Extra { name: "content", kind: "string", nullable: true, value: |_| Json::Null },
-    Extra { name: "agent_id", kind: "string", nullable: true, value: |system| of_system(system, "agent_id") },
-    Extra {
-        name: "generation_id",
-        kind: "string",
-        nullable: true,
-        value: |system| of_system(system, "generation_id"),
-    },
-    Extra { name: "metadata", kind: "object", nullable: true, value: |system| of_system(system, "metadata") },
-    Extra {
-        name: CONVERSATION_ID,
-        kind: "string",
-        nullable: false,
-        value: |system| of_system(system, CONVERSATION_ID),
-    },
-    Extra { name: ACTOR_ID, kind: "string", nullable: true, value: |system| of_system(system, ACTOR_ID) },
-    Extra {
-        name: COPIED_FROM,
-        kind: "string",
-        nullable: true,
-        value: |system| of_system(system, COPIED_FROM),
-    },
-    Extra { name: POSITION, kind: "integer", nullable: false, value: |system| of_system(system, POSITION) },
+    Extra::new("content", "string").computed(|_| Json::Null),
+    Extra::new("agent_id", "string"),
+    Extra::new("generation_id", "string"),
+    Extra::new("metadata", "object"),
+    Extra::new(CONVERSATION_ID, "string").never_null(),
+    Extra::new(ACTOR_ID, "string"),
+    Extra::new(COPIED_FROM, "string"),
+    Extra::new(POSITION, "integer").never_null(),
 ];
-
-fn of_system(system: &Map<String, Json>, name: &str) -> Json {
-    system.get(name).cloned().unwrap_or_default()
-}
 
 impl PlatformType for Message {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
@@ -171,7 +150,7 @@ impl PlatformType for Message {
         let session = Document::from_object(&stored)?;
         let now = tx.now()?;
         ensure_session_open(&stored, now)?;
-        let conversation = of_system(&session.system, CONVERSATION_ID);
+        let conversation = queued::system_member(&session.system, CONVERSATION_ID);
         let conversation_id = conversation.as_str().unwrap_or_default();
         // A conversation can be deleted under its session; what is said then would be lost.
         if tx.get(conversation_id)?.is_none() {

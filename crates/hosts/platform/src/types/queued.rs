@@ -21,21 +21,7 @@ pub(super) const PARENT: &str = "parent_run_id";
 const MOST_CHILDREN: usize = 1_000_000;
 
 /// The status as answers show it.
-pub(super) const SHOWN: Extra =
-    Extra { name: STATUS, kind: "string", nullable: false, value: |system| system_member(system, STATUS) };
-
-/// An [`Extra`] that shows a member of the system part, or null.
-macro_rules! shown {
-    ($name:expr, $kind:literal) => {
-        $crate::definition::Extra {
-            name: $name,
-            kind: $kind,
-            nullable: true,
-            value: |system| system.get($name).cloned().unwrap_or_default(),
-        }
-    };
-}
-pub(super) use shown;
+pub(super) const SHOWN: Extra = Extra::new(STATUS, "string").never_null();
 
 /// A member of the system part.
 pub(super) fn system_member(system: &Map<String, Json>, name: &str) -> Json {

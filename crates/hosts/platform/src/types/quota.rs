@@ -32,8 +32,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 /// The agent runtime fills this in for the routes that read quotas.
-static EXTRAS: [Extra; 1] =
-    [Extra { name: "current_usage", kind: "number", nullable: false, value: |_| json!(0) }];
+static EXTRAS: [Extra; 1] = [Extra::new("current_usage", "number").never_null().computed(|_| json!(0))];
 
 impl PlatformType for Quota {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -2,7 +2,7 @@
 //! these records, and another runtime may report them through the routes.
 
 use crate::caller::CallerKind;
-use crate::definition::{Act, PlatformCatalog, WriteContext};
+use crate::definition::{Act, Extra, PlatformCatalog, WriteContext};
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
 use crate::marks::{PAUSED, PURGED, UNFINISHED};
@@ -59,22 +59,9 @@ pub(super) static TRACE: RestRoute = RestRoute {
     ..reported(["trace", "/traces", "trace_id", "traces"], ["RecordTrace", "ListTraces", "GetTrace"])
 };
 
-/// A member of the system part that answers show under its own name.
-macro_rules! shown {
-    ($name:expr, $kind:literal) => {
-        $crate::definition::Extra {
-            name: $name,
-            kind: $kind,
-            nullable: true,
-            value: |system| system.get($name).cloned().unwrap_or_default(),
-        }
-    };
-}
-pub(super) use shown;
-
 /// SOAT's name of the time of the purge.
-pub(super) const REDACTED: crate::definition::Extra =
-    crate::definition::Extra { name: "content_redacted_at", ..shown!(PURGED, "string") };
+pub(super) const REDACTED: Extra = Extra::new("content_redacted_at", "string")
+    .computed(|system| system.get(PURGED).cloned().unwrap_or_default());
 
 /// Removes the `content` properties from a record, and keeps its metadata. A second purge changes nothing.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {

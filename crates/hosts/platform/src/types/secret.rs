@@ -33,8 +33,7 @@ static DEPENDENTS: [Dependents; 1] = [Dependents {
     },
 }];
 
-static EXTRAS: [Extra; 1] =
-    [Extra { name: "has_value", kind: "boolean", nullable: false, value: |_| Json::Bool(true) }];
+static EXTRAS: [Extra; 1] = [Extra::new("has_value", "boolean").never_null().computed(|_| Json::Bool(true))];
 
 impl PlatformType for Secret {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

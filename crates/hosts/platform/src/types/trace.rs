@@ -1,6 +1,6 @@
 //! `trace`: the steps that an agent took in one generation.
 
-use super::reported::{self, purge, shown};
+use super::reported::{self, purge};
 use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::marks::PURGED;
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
@@ -13,12 +13,12 @@ pub(crate) struct Trace;
 pub(super) const CONTENT: &[&str] = &["steps", "error"];
 
 static EXTRAS: [Extra; 6] = [
-    shown!(PURGED, "string"),
+    Extra::new(PURGED, "string"),
     reported::REDACTED,
-    shown!(reported::PURGER_TYPE, "string"),
-    shown!(reported::PURGER_ID, "string"),
-    shown!("step_count", "integer"),
-    shown!("file_id", "string"),
+    Extra::new(reported::PURGER_TYPE, "string"),
+    Extra::new(reported::PURGER_ID, "string"),
+    Extra::new("step_count", "integer"),
+    Extra::new("file_id", "string"),
 ];
 
 impl PlatformType for Trace {

@@ -50,24 +50,9 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "trigger_firing", fields: &["trigger_id"], rule: DependentRule::Cascade }];
 
 static EXTRAS: [Extra; 3] = [
-    Extra {
-        name: "paused",
-        kind: "boolean",
-        nullable: false,
-        value: |system| pause::is_paused(system).into(),
-    },
-    Extra {
-        name: CREATED_BY,
-        kind: "string",
-        nullable: false,
-        value: |system| system.get(CREATED_BY).cloned().unwrap_or_default(),
-    },
-    Extra {
-        name: NEXT_FIRE_AT,
-        kind: "string",
-        nullable: true,
-        value: |system| system.get(NEXT_FIRE_AT).cloned().unwrap_or_default(),
-    },
+    Extra::new("paused", "boolean").never_null().computed(|system| pause::is_paused(system).into()),
+    Extra::new(CREATED_BY, "string").never_null(),
+    Extra::new(NEXT_FIRE_AT, "string"),
 ];
 
 impl PlatformType for Trigger {

@@ -1,6 +1,5 @@
 //! `trigger_firing`: the record that a trigger was fired, with its input and its result.
 
-use super::queued::shown;
 use crate::automation::{
     firings::{self, NewFiring},
     queue,
@@ -34,10 +33,10 @@ pub(super) static FIELDS: [ActionField; 2] = [
 ];
 
 static EXTRAS: [Extra; 4] = [
-    shown!("result", "object"),
-    shown!("error", "object"),
-    shown!("started_at", "string"),
-    shown!("completed_at", "string"),
+    Extra::new("result", "object"),
+    Extra::new("error", "object"),
+    Extra::new("started_at", "string"),
+    Extra::new("completed_at", "string"),
 ];
 
 static ROUTE: RestRoute = RestRoute {

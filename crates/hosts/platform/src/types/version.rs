@@ -131,14 +131,9 @@ pub(crate) static WORKFLOW: Versions = Versions {
 /// SOAT's names of `properties` and `version_label`, and the eval run that let an agent's version be
 /// promoted.
 static EXTRAS: [Extra; 3] = [
-    Extra { name: "config", kind: "object", nullable: false, value: |_| Json::Null },
-    Extra { name: "label", kind: "string", nullable: true, value: |_| Json::Null },
-    Extra {
-        name: "eval_run_id",
-        kind: "string",
-        nullable: true,
-        value: |system| system.get("eval_run_id").cloned().unwrap_or_default(),
-    },
+    Extra::new("config", "object").never_null().computed(|_| Json::Null),
+    Extra::new("label", "string").computed(|_| Json::Null),
+    Extra::new("eval_run_id", "string"),
 ];
 
 impl PlatformType for Versions {

@@ -36,18 +36,10 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "webhook_delivery", fields: &["webhook_id"], rule: DependentRule::Cascade }];
 
 static EXTRAS: [Extra; 2] = [
-    Extra {
-        name: "paused",
-        kind: "boolean",
-        nullable: false,
-        value: |system| pause::is_paused(system).into(),
-    },
-    Extra {
-        name: pause::PAUSED_EVENTS,
-        kind: "array",
-        nullable: false,
-        value: |system| system.get(pause::PAUSED_EVENTS).cloned().unwrap_or(json!([])),
-    },
+    Extra::new("paused", "boolean").never_null().computed(|system| pause::is_paused(system).into()),
+    Extra::new(pause::PAUSED_EVENTS, "array")
+        .never_null()
+        .computed(|system| system.get(pause::PAUSED_EVENTS).cloned().unwrap_or(json!([]))),
 ];
 
 impl PlatformType for Webhook {

@@ -1,6 +1,6 @@
 //! `webhook_delivery`: one event for one webhook, and the attempts to send it. Only events create it.
 
-use super::queued::{self, shown};
+use super::queued;
 use crate::automation::{events, queue};
 use crate::definition::{Act, Definition, Extra, Filter, PlatformType};
 use crate::findings::Refusal;
@@ -25,11 +25,11 @@ static ROUTE: RestRoute = RestRoute {
 
 static EXTRAS: [Extra; 6] = [
     queued::SHOWN,
-    shown!("status_code", "integer"),
-    shown!("attempts", "integer"),
-    shown!("last_attempt_at", "string"),
-    shown!("next_attempt_at", "string"),
-    shown!("response_body", "string"),
+    Extra::new("status_code", "integer"),
+    Extra::new("attempts", "integer"),
+    Extra::new("last_attempt_at", "string"),
+    Extra::new("next_attempt_at", "string"),
+    Extra::new("response_body", "string"),
 ];
 
 impl PlatformType for WebhookDelivery {

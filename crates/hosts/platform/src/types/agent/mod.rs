@@ -78,7 +78,7 @@ static DEPENDENTS: [Dependents; 7] = [
     Dependents { type_name: "actor", fields: &["agent_id"], rule: DependentRule::Detach },
 ];
 
-static EXTRAS: [Extra; 1] = [super::queued::shown!("active_release", "object")];
+static EXTRAS: [Extra; 1] = [Extra::new("active_release", "object")];
 
 impl PlatformType for Agent {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -65,33 +65,19 @@ static DEPENDENTS: [Dependents; 2] =
     [Dependents { type_name: CHUNK, fields: &[DOCUMENT_LINK], rule: DependentRule::Cascade }, VECTORS];
 
 static EXTRAS: [Extra; 6] = [
-    Extra { name: "file_id", kind: "string", nullable: false, value: |system| of_system(system, FILE_ID) },
-    Extra {
-        name: "content_type",
-        kind: "string",
-        nullable: false,
-        value: |system| {
-            Ingestion::within(system).map_or(json!(CONTENT_TYPE), |ingestion| json!(ingestion.content_type))
-        },
-    },
-    Extra { name: "size", kind: "integer", nullable: false, value: |system| of_system(system, "size") },
-    Extra { name: "status", kind: "string", nullable: false, value: |system| json!(state(system).status) },
-    Extra { name: "error", kind: "string", nullable: true, value: |system| json!(state(system).error) },
-    Extra {
-        name: "error_message",
-        kind: "string",
-        nullable: true,
-        value: |system| json!(state(system).error_message),
-    },
+    Extra::new("file_id", "string").never_null(),
+    Extra::new("content_type", "string").never_null().computed(|system| {
+        Ingestion::within(system).map_or(json!(CONTENT_TYPE), |ingestion| json!(ingestion.content_type))
+    }),
+    Extra::new("size", "integer").never_null(),
+    Extra::new("status", "string").never_null().computed(|system| json!(state(system).status)),
+    Extra::new("error", "string").computed(|system| json!(state(system).error)),
+    Extra::new("error_message", "string").computed(|system| json!(state(system).error_message)),
 ];
 
 /// A document's ingestion state. One that was created from a text is always ready: its chunks are written with it.
 fn state(system: &Map<String, Json>) -> Ingestion {
     Ingestion::within(system).unwrap_or_default()
-}
-
-fn of_system(system: &Map<String, Json>, name: &str) -> Json {
-    system.get(name).cloned().unwrap_or_default()
 }
 
 impl PlatformType for Document {

@@ -1,6 +1,6 @@
 //! `eval_run`: one run of an eval. Templates cannot declare it.
 
-use super::super::queued::{self, CancelSpelling, shown};
+use super::super::queued::{self, CancelSpelling};
 use crate::automation::queue;
 use crate::definition::{
     Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
@@ -52,26 +52,16 @@ static DEPENDENTS: [Dependents; 1] =
 
 static EXTRAS: [Extra; 11] = [
     queued::SHOWN,
-    Extra {
-        name: PINNED,
-        kind: "integer",
-        nullable: true,
-        value: |system| queued::system_member(system, PINNED),
-    },
-    Extra {
-        name: ITEMS,
-        kind: "integer",
-        nullable: false,
-        value: |system| queued::system_member(system, ITEMS),
-    },
-    shown!("completed_count", "integer"),
-    shown!("errored_count", "integer"),
-    shown!("passed", "boolean"),
-    shown!("aggregate_scores", "object"),
-    shown!("error", "object"),
-    shown!("trigger_id", "string"),
-    shown!("started_at", "string"),
-    shown!("finished_at", "string"),
+    Extra::new(PINNED, "integer"),
+    Extra::new(ITEMS, "integer").never_null(),
+    Extra::new("completed_count", "integer"),
+    Extra::new("errored_count", "integer"),
+    Extra::new("passed", "boolean"),
+    Extra::new("aggregate_scores", "object"),
+    Extra::new("error", "object"),
+    Extra::new("trigger_id", "string"),
+    Extra::new("started_at", "string"),
+    Extra::new("finished_at", "string"),
 ];
 
 impl PlatformType for EvalRun {

@@ -1,6 +1,6 @@
 //! `orchestration_run`: one run of an orchestration. Templates cannot declare it.
 
-use super::super::queued::{self, CancelSpelling, PARENT, shown};
+use super::super::queued::{self, CancelSpelling, PARENT};
 use super::CHECKS_STATE;
 use crate::automation::queue;
 use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteContext};
@@ -33,25 +33,21 @@ static ROUTE: RestRoute = RestRoute {
 
 static EXTRAS: [Extra; 15] = [
     queued::SHOWN,
-    shown!(PINNED, "integer"),
-    shown!("state", "object"),
-    shown!("active_nodes", "array"),
-    Extra {
-        name: "artifacts",
-        kind: "object",
-        nullable: true,
-        value: |system| system.get("state").map_or_default(|state| state["nodes"].clone()),
-    },
-    shown!("output", "object"),
-    shown!("error", "object"),
-    shown!("required_action", "object"),
-    shown!("node_executions", "array"),
-    shown!("trace_id", "string"),
-    shown!("usage", "object"),
-    shown!("trigger_id", "string"),
-    shown!(PARENT, "string"),
-    shown!("started_at", "string"),
-    shown!("completed_at", "string"),
+    Extra::new(PINNED, "integer"),
+    Extra::new("state", "object"),
+    Extra::new("active_nodes", "array"),
+    Extra::new("artifacts", "object")
+        .computed(|system| system.get("state").map_or_default(|state| state["nodes"].clone())),
+    Extra::new("output", "object"),
+    Extra::new("error", "object"),
+    Extra::new("required_action", "object"),
+    Extra::new("node_executions", "array"),
+    Extra::new("trace_id", "string"),
+    Extra::new("usage", "object"),
+    Extra::new("trigger_id", "string"),
+    Extra::new(PARENT, "string"),
+    Extra::new("started_at", "string"),
+    Extra::new("completed_at", "string"),
 ];
 
 const CANCELLING: CancelSpelling = CancelSpelling {

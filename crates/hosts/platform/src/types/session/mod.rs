@@ -70,36 +70,11 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 static EXTRAS: [Extra; 5] = [
-    Extra {
-        name: CONVERSATION_ID,
-        kind: "string",
-        nullable: false,
-        value: |system| system.get(CONVERSATION_ID).cloned().unwrap_or_default(),
-    },
-    Extra {
-        name: GENERATING_AT,
-        kind: "string",
-        nullable: true,
-        value: |system| system.get(GENERATING_AT).cloned().unwrap_or_default(),
-    },
-    Extra {
-        name: LAST_ACTIVITY,
-        kind: "string",
-        nullable: false,
-        value: |system| system.get(LAST_ACTIVITY).cloned().unwrap_or_default(),
-    },
-    Extra {
-        name: fork::FROM,
-        kind: "string",
-        nullable: true,
-        value: |system| system.get(fork::FROM).cloned().unwrap_or_default(),
-    },
-    Extra {
-        name: fork::POSITION,
-        kind: "integer",
-        nullable: true,
-        value: |system| system.get(fork::POSITION).cloned().unwrap_or_default(),
-    },
+    Extra::new(CONVERSATION_ID, "string").never_null(),
+    Extra::new(GENERATING_AT, "string"),
+    Extra::new(LAST_ACTIVITY, "string").never_null(),
+    Extra::new(fork::FROM, "string"),
+    Extra::new(fork::POSITION, "integer"),
 ];
 
 impl PlatformType for Session {

@@ -70,41 +70,19 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "task_transition", fields: &["task_id"], rule: DependentRule::Cascade }];
 
 static EXTRAS: [Extra; 10] = [
-    queued::shown!("automation_error", "object"),
-    queued::shown!("automation_status", "string"),
-    queued::shown!("active_dispatch", "object"),
-    queued::shown!("last_result", "object"),
-    queued::shown!("entered_state_at", "string"),
-    Extra {
-        name: "automation_chain_depth",
-        kind: "integer",
-        nullable: false,
-        value: |system| system.get("automation_chain_depth").cloned().unwrap_or(json!(0)),
-    },
-    Extra {
-        name: "pending_transition",
-        kind: "string",
-        nullable: true,
-        value: |system| queued::system_member(system, "gate")["transition"].clone(),
-    },
-    Extra {
-        name: STATE,
-        kind: "string",
-        nullable: false,
-        value: |system| queued::system_member(system, STATE),
-    },
-    Extra {
-        name: STATUS,
-        kind: "string",
-        nullable: false,
-        value: |system| queued::system_member(system, STATUS),
-    },
-    Extra {
-        name: PINNED,
-        kind: "integer",
-        nullable: false,
-        value: |system| queued::system_member(system, PINNED),
-    },
+    Extra::new("automation_error", "object"),
+    Extra::new("automation_status", "string"),
+    Extra::new("active_dispatch", "object"),
+    Extra::new("last_result", "object"),
+    Extra::new("entered_state_at", "string"),
+    Extra::new("automation_chain_depth", "integer")
+        .never_null()
+        .computed(|system| system.get("automation_chain_depth").cloned().unwrap_or(json!(0))),
+    Extra::new("pending_transition", "string")
+        .computed(|system| queued::system_member(system, "gate")["transition"].clone()),
+    Extra::new(STATE, "string").never_null(),
+    Extra::new(STATUS, "string").never_null(),
+    Extra::new(PINNED, "integer").never_null(),
 ];
 
 impl PlatformType for Task {

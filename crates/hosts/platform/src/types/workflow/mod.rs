@@ -46,12 +46,8 @@ static DEPENDENTS: [Dependents; 2] = [
     Dependents { type_name: "task", fields: &["workflow_id"], rule: DependentRule::Cascade },
 ];
 
-static EXTRAS: [Extra; 1] = [Extra {
-    name: "paused",
-    kind: "boolean",
-    nullable: false,
-    value: |system| crate::pause::is_paused(system).into(),
-}];
+static EXTRAS: [Extra; 1] =
+    [Extra::new("paused", "boolean").never_null().computed(|system| crate::pause::is_paused(system).into())];
 
 impl PlatformType for Workflow {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
