@@ -57,6 +57,18 @@ pub(crate) struct Dependents {
     pub(crate) rule: DependentRule,
 }
 
+impl Dependents {
+    /// Dependents that block the delete, even a forced one. See [`DependentRule::Block`].
+    pub(crate) const fn blocking(
+        type_name: &'static str,
+        fields: &'static [&'static str],
+        code: ErrorCode,
+        count: &'static str,
+    ) -> Self {
+        Self { type_name, fields, rule: DependentRule::Block { code, count, force: false } }
+    }
+}
+
 /// How a delete treats the objects that refer to the deleted one.
 pub(crate) enum DependentRule {
     /// They are deleted too.

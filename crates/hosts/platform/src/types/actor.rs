@@ -35,11 +35,7 @@ static ROUTE: RestRoute = RestRoute {
 
 /// An actor's messages cannot lose their author. Conversations and sessions go on without theirs.
 static DEPENDENTS: [Dependents; 3] = [
-    Dependents {
-        type_name: "message",
-        fields: &["actor_id"],
-        rule: DependentRule::Block { code: ErrorCode::ActorHasMessages, count: "messageCount", force: false },
-    },
+    Dependents::blocking("message", &["actor_id"], ErrorCode::ActorHasMessages, "messageCount"),
     Dependents { type_name: "conversation", fields: &["actor_id"], rule: DependentRule::Detach },
     Dependents { type_name: "session", fields: &["actor_id"], rule: DependentRule::Detach },
 ];

@@ -40,33 +40,19 @@ static ROUTE: RestRoute = RestRoute {
 /// Its own prices are deleted with it. `force` never overrides agents and chats.
 static DEPENDENTS: [Dependents; 4] = [
     Dependents { type_name: "provider_price", fields: &["ai_provider_id"], rule: DependentRule::Cascade },
-    Dependents {
-        type_name: "agent",
-        fields: &["ai_provider_id", "knowledge_config.extraction.ai_provider_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::AiProviderHasDependents,
-            count: "agentCount",
-            force: false,
-        },
-    },
-    Dependents {
-        type_name: "chat",
-        fields: &["ai_provider_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::AiProviderHasDependents,
-            count: "chatCount",
-            force: false,
-        },
-    },
-    Dependents {
-        type_name: "model_route",
-        fields: &["targets.ai_provider_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::AiProviderHasDependents,
-            count: "modelRouteCount",
-            force: false,
-        },
-    },
+    Dependents::blocking(
+        "agent",
+        &["ai_provider_id", "knowledge_config.extraction.ai_provider_id"],
+        ErrorCode::AiProviderHasDependents,
+        "agentCount",
+    ),
+    Dependents::blocking("chat", &["ai_provider_id"], ErrorCode::AiProviderHasDependents, "chatCount"),
+    Dependents::blocking(
+        "model_route",
+        &["targets.ai_provider_id"],
+        ErrorCode::AiProviderHasDependents,
+        "modelRouteCount",
+    ),
 ];
 
 impl PlatformType for AiProvider {

@@ -1,7 +1,7 @@
 //! `file`: the metadata of a file. Its bytes, if it was uploaded with any, are in a separate object; a
 //! document's text is stored in the document, whose backing file is one of these.
 
-use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::document::FILE_DOCUMENT;
 use crate::findings::{Findings, Refusal};
 use crate::node::{GAP, Node};
@@ -37,11 +37,8 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] = [Dependents {
-    type_name: "document",
-    fields: &["file_id"],
-    rule: DependentRule::Block { code: ErrorCode::FileHasDependents, count: "documentCount", force: false },
-}];
+static DEPENDENTS: [Dependents; 1] =
+    [Dependents::blocking("document", &["file_id"], ErrorCode::FileHasDependents, "documentCount")];
 
 static EXTRAS: [Extra; 1] = [Extra::new(PATH, "string")];
 

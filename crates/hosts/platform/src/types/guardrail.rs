@@ -1,6 +1,6 @@
 //! `guardrail`: rates the risk of an action, and sets how it is then decided.
 
-use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, Versions};
+use crate::definition::{Definition, Dependents, Extra, PlatformType, Versions};
 use crate::findings::{Findings, Refusal};
 use crate::json_logic;
 use crate::node::Node;
@@ -54,33 +54,14 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 static DEPENDENTS: [Dependents; 3] = [
-    Dependents {
-        type_name: project::TYPE,
-        fields: &[project::GUARDRAILS],
-        rule: DependentRule::Block {
-            code: ErrorCode::GuardrailHasReferences,
-            count: "projectCount",
-            force: false,
-        },
-    },
-    Dependents {
-        type_name: "tool",
-        fields: &["guardrail_ids"],
-        rule: DependentRule::Block {
-            code: ErrorCode::GuardrailHasReferences,
-            count: "toolCount",
-            force: false,
-        },
-    },
-    Dependents {
-        type_name: "agent",
-        fields: &["guardrail_ids"],
-        rule: DependentRule::Block {
-            code: ErrorCode::GuardrailHasReferences,
-            count: "agentCount",
-            force: false,
-        },
-    },
+    Dependents::blocking(
+        project::TYPE,
+        &[project::GUARDRAILS],
+        ErrorCode::GuardrailHasReferences,
+        "projectCount",
+    ),
+    Dependents::blocking("tool", &["guardrail_ids"], ErrorCode::GuardrailHasReferences, "toolCount"),
+    Dependents::blocking("agent", &["guardrail_ids"], ErrorCode::GuardrailHasReferences, "agentCount"),
 ];
 
 static EXTRAS: [Extra; 1] = [

@@ -1,7 +1,7 @@
 //! `model_route`: models to try in order.
 
 use super::{check_least, name_key};
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Definition, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::project;
@@ -33,25 +33,14 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 static DEPENDENTS: [Dependents; 2] = [
-    Dependents {
-        type_name: "agent",
-        fields: &["model_route_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::ModelRouteHasDependents,
-            count: "agentCount",
-            force: false,
-        },
-    },
+    Dependents::blocking("agent", &["model_route_id"], ErrorCode::ModelRouteHasDependents, "agentCount"),
     // As its default route.
-    Dependents {
-        type_name: project::TYPE,
-        fields: &[project::DEFAULT_ROUTE],
-        rule: DependentRule::Block {
-            code: ErrorCode::ModelRouteHasDependents,
-            count: "projectCount",
-            force: false,
-        },
-    },
+    Dependents::blocking(
+        project::TYPE,
+        &[project::DEFAULT_ROUTE],
+        ErrorCode::ModelRouteHasDependents,
+        "projectCount",
+    ),
 ];
 
 impl PlatformType for ModelRoute {

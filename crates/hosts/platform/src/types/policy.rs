@@ -1,6 +1,6 @@
 //! `policy`: statements that allow or deny actions. Policies are global, and writing one requires the admin role.
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType, Scope};
+use crate::definition::{Definition, Dependents, PlatformType, Scope};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::policy_document;
@@ -27,11 +27,8 @@ static ROUTE: RestRoute = RestRoute {
 
 /// A trigger runs within its policy, so the policy stays while the trigger is there. Users and keys
 /// keep the id of a policy that is gone; it allows them nothing.
-static DEPENDENTS: [Dependents; 1] = [Dependents {
-    type_name: "trigger",
-    fields: &["policy_id"],
-    rule: DependentRule::Block { code: ErrorCode::PolicyHasDependents, count: "triggerCount", force: false },
-}];
+static DEPENDENTS: [Dependents; 1] =
+    [Dependents::blocking("trigger", &["policy_id"], ErrorCode::PolicyHasDependents, "triggerCount")];
 
 impl PlatformType for Policy {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -63,15 +63,12 @@ static DEPENDENTS: [Dependents; 7] = [
         fields: &["agent_id"],
         rule: DependentRule::Block { code: ErrorCode::AgentHasDependents, count: "traceCount", force: true },
     },
-    Dependents {
-        type_name: "ingestion_rule",
-        fields: &["agent_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::AgentHasDependents,
-            count: "ingestionRuleCount",
-            force: false,
-        },
-    },
+    Dependents::blocking(
+        "ingestion_rule",
+        &["agent_id"],
+        ErrorCode::AgentHasDependents,
+        "ingestionRuleCount",
+    ),
     Dependents { type_name: "approval", fields: &["agent_id"], rule: DependentRule::Cascade },
     Dependents { type_name: "session", fields: &["agent_id"], rule: DependentRule::Cascade },
     Dependents { type_name: "eval", fields: &["agent_id"], rule: DependentRule::Cascade },

@@ -44,15 +44,7 @@ static ROUTE: RestRoute = RestRoute {
 /// An agent can go on without a tool, so one that stays does not block the tool's teardown. An ingestion rule cannot.
 static DEPENDENTS: [Dependents; 2] = [
     Dependents { type_name: "agent", fields: &["tool_bindings.tool_id"], rule: DependentRule::Unbind },
-    Dependents {
-        type_name: "ingestion_rule",
-        fields: &["tool_id"],
-        rule: DependentRule::Block {
-            code: ErrorCode::ToolHasDependents,
-            count: "ingestionRuleCount",
-            force: false,
-        },
-    },
+    Dependents::blocking("ingestion_rule", &["tool_id"], ErrorCode::ToolHasDependents, "ingestionRuleCount"),
 ];
 
 /// The type of a tool, if it is one.

@@ -34,15 +34,7 @@ static ROUTE: RestRoute = RestRoute {
 
 /// An open task links to its workflow by both fields, a closed one by the second only.
 static DEPENDENTS: [Dependents; 2] = [
-    Dependents {
-        type_name: "task",
-        fields: &["open_in"],
-        rule: DependentRule::Block {
-            code: ErrorCode::WorkflowHasOpenTasks,
-            count: "openTaskCount",
-            force: false,
-        },
-    },
+    Dependents::blocking("task", &["open_in"], ErrorCode::WorkflowHasOpenTasks, "openTaskCount"),
     Dependents { type_name: "task", fields: &["workflow_id"], rule: DependentRule::Cascade },
 ];
 
