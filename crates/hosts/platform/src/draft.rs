@@ -475,11 +475,11 @@ impl<'a> Draft<'a> {
     /// Other ids may dangle: a memory can be deleted while an agent refers to it.
     fn resolve(&self, tx: &mut dyn DomainTx, is_named: impl Fn(&str) -> bool) -> Result<(), DomainError> {
         for reference in self.entry.references(self.properties.expose()) {
-            let is_global =
-                self.catalog.entry(reference.kind.type_name()).is_some_and(|entry| entry.is_global());
-            let home = if is_global { None } else { self.home };
+            let target = self.catalog.require(reference.type_name.as_str())?;
+            let home = if target.is_global() { None } else { self.home };
             if is_named(reference.property()) && references::resolve(tx, home, &reference)?.is_none() {
-                return Err(self.entry.kind().refuse_missing_reference(&reference).into());
+                let usual = reference.missing(target.definition().noun);
+                return Err(self.entry.kind().refuse_missing_reference(&reference, usual).into());
             }
         }
         let Some(project) = self.home else { return Ok(()) };

@@ -4,7 +4,7 @@
 use crate::fields::{members, refuse_unknown};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey, UnreadableRecord,
@@ -179,14 +179,16 @@ impl ProjectChange {
         project: &ProjectId,
         after: &ProjectSettings,
     ) -> Result<(), DomainError> {
-        let routes = after.default_model_route_id.iter().map(|id| (DEFAULT_ROUTE, RefKind::ModelRoute, id));
-        let guardrails = after.guardrail_ids.iter().map(|id| (GUARDRAILS, RefKind::Guardrail, id));
-        for (field, kind, id) in routes.chain(guardrails) {
-            let reference = Reference { field: field.to_owned(), kind, to: id.clone() };
+        let routes =
+            after.default_model_route_id.iter().map(|id| (DEFAULT_ROUTE, "model_route", "Model route", id));
+        let guardrails = after.guardrail_ids.iter().map(|id| (GUARDRAILS, "guardrail", "Guardrail", id));
+        for (field, type_name, noun, id) in routes.chain(guardrails) {
+            let reference =
+                Reference { field: field.to_owned(), type_name: type_name.into(), to: id.clone() };
             if self.members.contains_key(field)
                 && references::resolve(tx, Some(project), &reference)?.is_none()
             {
-                return Err(reference.missing().into());
+                return Err(reference.missing(noun).into());
             }
         }
         Ok(())

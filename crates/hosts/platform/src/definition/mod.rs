@@ -252,8 +252,9 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The refusal of an id that is not in the project.
-    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
-        reference.missing()
+    fn refuse_missing_reference(&self, reference: &Reference, usual: Refusal) -> Refusal {
+        let _ = reference;
+        usual
     }
 
     /// The properties that say where its model comes from, for a type that has one. An object that
@@ -522,9 +523,7 @@ impl TypeEntry {
         for (name, property) in &self.stored.properties {
             // Where a property may refer to several types, the type itself says to which it does.
             let [to] = &property.refers_to[..] else { continue };
-            if let Some(kind) = references::RefKind::from_type(to.as_str()) {
-                references::at(properties, &[name], kind, &mut found);
-            }
+            references::at(properties, &[name], to.as_str(), &mut found);
         }
         self.kind.collect_references(properties, &mut found);
         found

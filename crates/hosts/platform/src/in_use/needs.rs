@@ -119,7 +119,7 @@ fn references(
     let found = entry
         .references(properties)
         .into_iter()
-        .filter(|reference| can_be_needed(reference.kind.type_name()));
+        .filter(|reference| can_be_needed(reference.type_name.as_str()));
     let mut ids: Vec<String> = found.map(|reference| reference.to).collect();
     if let Some(project) = object.project.as_ref()
         && entry.inherits_model(properties)

@@ -5,7 +5,7 @@ use crate::definition::{Definition, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::project;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
@@ -97,7 +97,7 @@ impl PlatformType for ModelRoute {
 
     /// Collects the ids of the targets' providers.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        references::at(properties, &["targets", "ai_provider_id"], RefKind::AiProvider, found);
+        references::at(properties, &["targets", "ai_provider_id"], "ai_provider", found);
     }
 
     /// Makes the name unique in the project.

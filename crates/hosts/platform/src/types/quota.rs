@@ -3,7 +3,7 @@
 use crate::definition::{Definition, Extra, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
@@ -107,21 +107,16 @@ impl PlatformType for Quota {
 
     /// Collects `scope_ref`, as an id of the type that `scope` names.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        let kind = match properties.get("scope").and_then(Json::as_str) {
-            Some("api_key") => RefKind::ApiKey,
-            Some("agent") => RefKind::Agent,
-            Some("actor") => RefKind::Actor,
-            _ => return,
-        };
-        references::at(properties, &["scope_ref"], kind, found);
+        if let Some(scope @ ("api_key" | "agent" | "actor")) = properties["scope"].as_str() {
+            references::at(properties, &["scope_ref"], scope, found);
+        }
     }
 
     /// The error for a `scope_ref` that is not in the project.
-    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
-        let noun = match reference.kind {
-            RefKind::ApiKey => "API key",
-            RefKind::Agent => "agent",
-            _ => "actor",
+    fn refuse_missing_reference(&self, reference: &Reference, _: Refusal) -> Refusal {
+        let noun = match reference.type_name.as_str() {
+            "api_key" => "API key",
+            other => other,
         };
         let message = format!("scope_ref '{}' does not reference an {noun} in this project.", reference.to);
         Refusal::new(ErrorCode::ValidationFailed, message)

@@ -10,7 +10,7 @@ use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, Platf
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::pause;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::signing;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
@@ -138,23 +138,19 @@ impl PlatformType for Trigger {
 
     /// Collects `target_id`, as an id of the type that `target_type` names.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        let kind = match properties.get("target_type").and_then(Json::as_str) {
-            Some("agent") => RefKind::Agent,
-            Some("eval") => RefKind::Eval,
-            Some("orchestration") => RefKind::Orchestration,
-            Some("tool") => RefKind::Tool,
-            _ => return,
-        };
-        references::at(properties, &["target_id"], kind, found);
+        if let Some(target @ ("agent" | "eval" | "orchestration" | "tool")) =
+            properties["target_type"].as_str()
+        {
+            references::at(properties, &["target_id"], target, found);
+        }
     }
 
     /// The error for an id that is not in the project. A missing target has a code of its own.
-    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
-        let refusal = reference.missing();
+    fn refuse_missing_reference(&self, reference: &Reference, usual: Refusal) -> Refusal {
         if reference.property() == "target_id" {
-            return Refusal { code: ErrorCode::TriggerTargetNotFound, ..refusal };
+            return Refusal { code: ErrorCode::TriggerTargetNotFound, ..usual };
         }
-        refusal
+        usual
     }
 
     /// Makes the name unique in the project.

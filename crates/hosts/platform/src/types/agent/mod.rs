@@ -11,7 +11,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::policy_document;
 use crate::project::{ProjectSettings, TraceContentMode};
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
@@ -135,13 +135,13 @@ impl PlatformType for Agent {
 
     /// Collects the ids that are nested in tool bindings, step rules and `knowledge_config`.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        let nested: [(&[&str], RefKind); 6] = [
-            (&["tool_bindings", "tool_id"], RefKind::Tool),
-            (&["step_rules", "active_tool_ids"], RefKind::Tool),
-            (&["knowledge_config", "memory_ids"], RefKind::Memory),
-            (&["knowledge_config", "write_memory_id"], RefKind::Memory),
-            (&["knowledge_config", "document_ids"], RefKind::Document),
-            (&["knowledge_config", "extraction", "ai_provider_id"], RefKind::AiProvider),
+        let nested: [(&[&str], &str); 6] = [
+            (&["tool_bindings", "tool_id"], "tool"),
+            (&["step_rules", "active_tool_ids"], "tool"),
+            (&["knowledge_config", "memory_ids"], "memory"),
+            (&["knowledge_config", "write_memory_id"], "memory"),
+            (&["knowledge_config", "document_ids"], "document"),
+            (&["knowledge_config", "extraction", "ai_provider_id"], "ai_provider"),
         ];
         for (path, kind) in nested {
             references::at(properties, path, kind, found);

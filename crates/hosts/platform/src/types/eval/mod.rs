@@ -7,7 +7,7 @@ mod scorers;
 use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
@@ -85,21 +85,20 @@ impl PlatformType for Eval {
 
     /// Collects the ids of the tools and providers that scorers use.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        references::at(properties, &["scorers", "tool_id"], RefKind::Tool, found);
-        references::at(properties, &["scorers", "ai_provider_id"], RefKind::AiProvider, found);
+        references::at(properties, &["scorers", "tool_id"], "tool", found);
+        references::at(properties, &["scorers", "ai_provider_id"], "ai_provider", found);
     }
 
     /// The error for an id that is not in the project. For the agent and the dataset, it names the property.
-    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
-        match reference.kind {
-            RefKind::Agent | RefKind::Dataset => {
+    fn refuse_missing_reference(&self, reference: &Reference, usual: Refusal) -> Refusal {
+        match reference.type_name.as_str() {
+            type_name @ ("agent" | "dataset") => {
                 let field = &reference.field;
-                let type_name = reference.kind.type_name();
                 let message =
                     format!("{field} '{}' does not reference a {type_name} in this project.", reference.to);
                 Refusal::new(ErrorCode::ValidationFailed, message)
             }
-            _ => reference.missing(),
+            _ => usual,
         }
     }
 

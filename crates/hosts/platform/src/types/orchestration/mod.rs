@@ -8,7 +8,7 @@ mod run;
 use crate::definition::{Definition, DependentRule, Dependents, PlatformType, Versions, WriteContext};
 use crate::findings::Findings;
 use crate::node::Node;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
@@ -116,10 +116,10 @@ impl PlatformType for Orchestration {
     /// Collects the ids of the agents, tools, memories and orchestrations that nodes use.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         for (name, kind) in [
-            ("agent_id", RefKind::Agent),
-            ("tool_id", RefKind::Tool),
-            ("memory_id", RefKind::Memory),
-            ("orchestration_id", RefKind::Orchestration),
+            ("agent_id", "agent"),
+            ("tool_id", "tool"),
+            ("memory_id", "memory"),
+            ("orchestration_id", "orchestration"),
         ] {
             references::at(properties, &["nodes", name], kind, found);
         }

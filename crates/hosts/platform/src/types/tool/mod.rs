@@ -10,7 +10,7 @@ use crate::findings::{Findings, Refusal};
 use crate::json_logic;
 use crate::node::Node;
 use crate::not_running::is_absent_action;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
@@ -127,14 +127,18 @@ impl PlatformType for Tool {
 
     /// Collects the ids of the tools in pipeline steps, and of the secrets in `{{secret:…}}` tokens.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        references::at(properties, &["pipeline", "steps", "tool_id"], RefKind::Tool, found);
+        references::at(properties, &["pipeline", "steps", "tool_id"], "tool", found);
         for_each_tool(Node::Plain(properties), &mut |at, tool| {
             for part in ["execute", "mcp"] {
                 let Some(request) = tool.member(part) else { continue };
                 // A secret in an inline tool is a reference of the top-level property `pipeline`.
                 let field = if at.is_root() { part } else { "pipeline" };
                 let ids = tokens::secret_ids(request).into_iter();
-                found.extend(ids.map(|to| Reference { field: field.to_owned(), kind: RefKind::Secret, to }));
+                found.extend(ids.map(|to| Reference {
+                    field: field.to_owned(),
+                    type_name: "secret".into(),
+                    to,
+                }));
             }
         });
     }

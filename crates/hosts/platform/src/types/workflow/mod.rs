@@ -8,7 +8,7 @@ use super::name_key;
 use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, Versions};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::references::{self, RefKind, Reference};
+use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
@@ -108,18 +108,16 @@ impl PlatformType for Workflow {
 
     /// Collects the ids of the agents, orchestrations and tools that states dispatch.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
-        for (name, kind) in [
-            ("agent_id", RefKind::Agent),
-            ("orchestration_id", RefKind::Orchestration),
-            ("tool_id", RefKind::Tool),
-        ] {
+        for (name, kind) in
+            [("agent_id", "agent"), ("orchestration_id", "orchestration"), ("tool_id", "tool")]
+        {
             references::at(properties, &["states", "on_enter", "dispatch", name], kind, found);
         }
     }
 
     /// The error for an id that is not in the project, with the workflow's own validation code.
-    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
-        Refusal { code: INVALID, ..reference.missing() }
+    fn refuse_missing_reference(&self, _: &Reference, usual: Refusal) -> Refusal {
+        Refusal { code: INVALID, ..usual }
     }
 
     /// Makes the name unique in the project.
