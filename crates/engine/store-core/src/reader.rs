@@ -52,6 +52,12 @@ impl ListQuery {
         Self { linked: link.into(), ..self }
     }
 
+    /// Only the objects whose `field` links to `id`.
+    #[must_use]
+    pub fn linked_to(self, field: &str, id: &str) -> Self {
+        self.linked(Link { field: field.to_owned(), to: id.to_owned() })
+    }
+
     /// Selects one page.
     #[must_use]
     pub fn page(self, limit: usize, offset: usize) -> Self {

@@ -6,12 +6,13 @@ use crate::document::Document;
 use crate::findings::Refusal;
 use crate::in_use;
 use crate::project;
+use crate::references::referrers;
 use crate::registry;
 use crate::rewrite::{clear, rewrite};
 use crate::types::agent::needs::needed_by_agent;
-use formwork_core_model::{InstanceKey, Json, Path, ProjectId, Segment};
+use formwork_core_model::{InstanceKey, Json, Path, Segment};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,13 +44,15 @@ pub(crate) fn delete(
     }
     for dependents in entry.dependents() {
         match dependents.rule {
-            DependentRule::Detach => detach_all(tx, key, dependents, object)?,
+            DependentRule::Detach => for_each(tx, dependents, object, &mut |tx, field, dependent| {
+                rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
+            })?,
             DependentRule::Unbind => {
                 for_each(tx, dependents, object, &mut |tx, _, agent| unbind(tx, key, agent, &object.id))?;
             }
             // Blocking dependents are left at this point only if `force` overrides them.
             DependentRule::Cascade | DependentRule::Block { .. } => {
-                delete_all(tx, key, dependents, object, force)?;
+                for_each(tx, dependents, object, &mut |tx, _, dependent| delete(tx, key, dependent, force))?;
             }
         }
     }
@@ -163,16 +166,7 @@ fn all_of(
 ) -> Result<Vec<StoredObject>, DomainError> {
     let mut all = Vec::new();
     for field in dependents.fields {
-        let mut offset = 0;
-        loop {
-            let page = tx.list(&query(dependents, field, object, offset, PAGE))?;
-            offset += page.items.len();
-            let last = page.items.is_empty() || offset >= page.total;
-            all.extend(page.items);
-            if last {
-                break;
-            }
-        }
+        all.extend(tx.list(&query(dependents.type_name, field, object))?.items);
     }
     Ok(all)
 }
@@ -247,24 +241,13 @@ fn remaining_dependents(
 ) -> Result<usize, DomainError> {
     // With nothing to exclude and no duplicates across fields, the store's total is the answer.
     if leaving.is_empty() && dependents.fields.len() == 1 {
-        return Ok(tx.list(&query(dependents, dependents.fields[0], object, 0, 1))?.total);
+        return Ok(tx.list(&query(dependents.type_name, dependents.fields[0], object).page(1, 0))?.total);
     }
     let mut leave = LeavingObjects { named: leaving, cache: BTreeMap::new() };
     let mut remaining = BTreeSet::new();
-    for field in dependents.fields {
-        let mut offset = 0;
-        loop {
-            let page = tx.list(&query(dependents, field, object, offset, PAGE))?;
-            offset += page.items.len();
-            let last = page.items.is_empty() || offset >= page.total;
-            for dependent in page.items {
-                if !leave.includes(tx, &dependent)? {
-                    remaining.insert(dependent.id);
-                }
-            }
-            if last {
-                break;
-            }
+    for dependent in all_of(tx, dependents, object)? {
+        if !leave.includes(tx, &dependent)? {
+            remaining.insert(dependent.id);
         }
     }
     Ok(remaining.len())
@@ -321,32 +304,10 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
         }
         // An owner links to the object, so it is found by a query.
         for name in entry.kind().list_owned_members() {
-            let owners = Dependents { type_name: entry.name(), fields: &[], rule: DependentRule::Cascade };
-            holders.extend(tx.list(&query(&owners, name, object, 0, 1))?.items);
+            holders.extend(tx.list(&query(entry.name(), name, object).page(1, 0))?.items);
         }
     }
     Ok(holders)
-}
-
-/// Deletes an object's dependents of one kind.
-fn delete_all(
-    tx: &mut dyn DomainTx,
-    key: &InstanceKey,
-    dependents: &Dependents,
-    object: &StoredObject,
-    force: bool,
-) -> Result<(), DomainError> {
-    for_each(tx, dependents, object, &mut |tx, _, dependent| delete(tx, key, dependent, force))
-}
-
-/// Clears the references to an object in its dependents of one kind.
-fn detach_all(
-    tx: &mut dyn DomainTx,
-    key: &InstanceKey,
-    dependents: &Dependents,
-    object: &StoredObject,
-) -> Result<(), DomainError> {
-    for_each(tx, dependents, object, &mut |tx, field, dependent| detach(tx, key, field, dependent))
 }
 
 /// Deletes or detaches one dependent, which names the object in this field.
@@ -361,7 +322,7 @@ fn for_each(
 ) -> Result<(), DomainError> {
     for field in dependents.fields {
         loop {
-            let page = tx.list(&query(dependents, field, object, 0, PAGE))?;
+            let page = tx.list(&query(dependents.type_name, field, object).page(PAGE, 0))?;
             if page.items.is_empty() {
                 break;
             }
@@ -371,16 +332,6 @@ fn for_each(
         }
     }
     Ok(())
-}
-
-/// Clears a top-level property that holds an id, and with it the link that comes of it.
-fn detach(
-    tx: &mut dyn DomainTx,
-    key: &InstanceKey,
-    field: &str,
-    dependent: &StoredObject,
-) -> Result<(), DomainError> {
-    rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
 }
 
 /// Removes a binding of a tool from an agent. The id stays in `active_tool_ids`, since an empty list there would
@@ -415,25 +366,9 @@ fn unbind(
     rewrite(tx, registry::catalog(), key, agent, reseal).map(drop)
 }
 
-/// The query for a page of the dependents that name an object in one field.
-fn query(
-    dependents: &Dependents,
-    field: &str,
-    object: &StoredObject,
-    offset: usize,
-    limit: usize,
-) -> ListQuery {
-    // A reference never leaves its project; a project is in none itself.
-    let projects: Vec<ProjectId> = if dependents.type_name == project::TYPE {
-        Vec::new()
-    } else {
-        object.project.iter().cloned().collect()
-    };
-    ListQuery {
-        type_name: dependents.type_name.to_owned(),
-        projects,
-        linked: Some(Link { field: field.to_owned(), to: object.id.clone() }),
-        limit,
-        offset,
-    }
+/// The objects of a type that depend on `object` through `field`.
+fn query(type_name: &str, field: &str, object: &StoredObject) -> ListQuery {
+    let query = referrers(type_name, field, object);
+    // A project is in no project itself.
+    if type_name == project::TYPE { ListQuery { projects: Vec::new(), ..query } } else { query }
 }

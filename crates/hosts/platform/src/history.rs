@@ -2,10 +2,11 @@
 //! source file declares history, so recreating the object does not bring it back.
 
 use crate::definition::DependentRule;
+use crate::references::referrers;
 use crate::registry;
 use crate::types::file::content_id;
 use formwork_core_model::ErrorCode;
-use formwork_store_core::{DomainError, DomainTx, KeptByHistory, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, KeptByHistory, StoredObject};
 use std::collections::BTreeSet;
 
 const HISTORY: [&str; 7] = [
@@ -72,15 +73,9 @@ pub(crate) fn first_history(
             continue;
         }
         for field in dependents.fields {
-            let page = tx.list(&ListQuery {
-                type_name: kind.name().to_owned(),
-                projects: object.project.iter().cloned().collect(),
-                linked: Some(Link { field: (*field).to_owned(), to: object.id.clone() }),
-                // Records only need counting. A declarable object may be declared, or have history of its
-                // own.
-                limit: if is_declarable { usize::MAX } else { 1 },
-                offset: 0,
-            })?;
+            // Records only need counting. A declarable object may be declared, or have history of its own.
+            let limit = if is_declarable { usize::MAX } else { 1 };
+            let page = tx.list(&referrers(kind.name(), field, object).page(limit, 0))?;
             let count = page.total - page.items.iter().filter(|item| declared.contains(&item.id)).count();
             if is_history && count > 0 {
                 return Ok(Some(format!("{count} {}(s)", kind.name().replace('_', " "))));

@@ -29,11 +29,5 @@ fn mark(member: &str) -> Link {
 
 /// The query for [`RUNNING`] generations or [`PAUSED`] approvals, in all projects.
 pub fn marked(type_name: &str, member: &str, limit: usize) -> ListQuery {
-    ListQuery {
-        type_name: type_name.to_owned(),
-        projects: Vec::new(),
-        linked: Some(mark(member)),
-        limit,
-        offset: 0,
-    }
+    ListQuery::of_type(type_name).linked(mark(member)).page(limit, 0)
 }

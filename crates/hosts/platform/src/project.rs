@@ -236,13 +236,7 @@ pub(crate) fn inheriting() -> Link {
 /// Fails if any agent or chat uses the project's default route.
 fn refuse_inherited(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
     let mut count = |type_name: &str| {
-        let query = ListQuery {
-            type_name: type_name.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(inheriting()),
-            limit: 1,
-            offset: 0,
-        };
+        let query = ListQuery::of_type(type_name).in_project(project).linked(inheriting()).page(1, 0);
         tx.list(&query).map(|page| page.total)
     };
     let agents = count("agent")?;

@@ -2,7 +2,7 @@
 
 use crate::findings::Refusal;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
-use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 
 /// An id that stands in an object's properties.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,4 +78,10 @@ pub(crate) fn resolve(
     let type_name = reference.type_name.as_str();
     let found = tx.get(&reference.to)?;
     Ok(found.filter(|object| object.type_name == type_name && object.project.as_ref() == home))
+}
+
+/// The objects of a type whose `field` refers to `object`. A reference never leaves its project.
+pub(crate) fn referrers(type_name: &str, field: &str, object: &StoredObject) -> ListQuery {
+    let projects = object.project.iter().cloned().collect();
+    ListQuery { projects, ..ListQuery::of_type(type_name).linked_to(field, &object.id) }
 }

@@ -245,13 +245,8 @@ impl Runtime {
         linked: Option<(&str, &str)>,
         most: usize,
     ) -> Result<Vec<Record>> {
-        let mut query = ListQuery {
-            type_name: type_name.to_owned(),
-            projects: vec![project.clone()],
-            linked: linked.map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() }),
-            limit: 0,
-            offset: 0,
-        };
+        let link = linked.map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() });
+        let mut query = ListQuery::of_type(type_name).in_project(project).linked(link);
         let mut all = Vec::new();
         while query.offset < most {
             query.limit = PAGE.min(most - query.offset);

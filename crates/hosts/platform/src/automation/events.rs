@@ -73,11 +73,7 @@ fn emit_boxed(
     event: &Event<'_>,
     data: Box<dyn FnOnce() -> Result<Json, DomainError> + '_>,
 ) -> Result<usize, DomainError> {
-    let all = |type_name: &str| {
-        let type_name = type_name.to_owned();
-        let projects = vec![event.project.clone()];
-        ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
-    };
+    let all = |type_name: &str| ListQuery::of_type(type_name).in_project(event.project);
     // Listeners are found first, so that `data` is not computed for an event that has none.
     let mut webhooks = Vec::new();
     let mut triggers = Vec::new();

@@ -8,7 +8,7 @@ use crate::pause;
 use crate::rewrite::rewrite;
 use crate::view;
 use formwork_core_model::{InstanceKey, Json};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
 
 /// The link from an approval to the run that it is part of.
@@ -43,13 +43,7 @@ pub(crate) fn withdraw_approvals(
     run: &StoredObject,
 ) -> Result<(), DomainError> {
     let Some(project) = &run.project else { return Ok(()) };
-    let query = ListQuery {
-        type_name: "approval".to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: RUN_OF_APPROVAL.to_owned(), to: run.id.clone() }),
-        limit: usize::MAX,
-        offset: 0,
-    };
+    let query = ListQuery::of_type("approval").in_project(project).linked_to(RUN_OF_APPROVAL, &run.id);
     for approval in
         tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
     {

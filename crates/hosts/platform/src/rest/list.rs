@@ -4,6 +4,7 @@ use crate::definition::{Filter, TypeEntry};
 use crate::document::Document;
 use crate::findings::Refusal;
 use crate::platform::Platform;
+use crate::references::referrers;
 use crate::rest::{PlatformError, handlers::served};
 use crate::route::RelatedList;
 use crate::view::representation;
@@ -103,7 +104,7 @@ impl Platform {
         if listed.as_tree {
             return self.page_of_tree(&entry, listed, item, limit, offset, may_see).await;
         }
-        let of_store = referrers_query(listed, item, limit, offset);
+        let of_store = referrers(listed.type_name, listed.field, item).page(limit, offset);
         self.page_of(&entry, of_store, &[], may_see).await
     }
 
@@ -177,7 +178,8 @@ async fn children(
 ) -> Result<Vec<StoredObject>, PlatformError> {
     let mut all = Vec::new();
     loop {
-        let page = reader.objects(&referrers_query(listed, item, SCAN, all.len())).await?;
+        let page =
+            reader.objects(&referrers(listed.type_name, listed.field, item).page(SCAN, all.len())).await?;
         if page.total > most {
             let message =
                 format!("The tree has more than {MOST_OF_TREE} items: ask for the tree of one of its parts.");
@@ -193,17 +195,6 @@ async fn children(
 
 /// Tests whether the caller may see an object.
 pub type MaySee<'a> = &'a (dyn Fn(&StoredObject) -> bool + Send + Sync);
-
-/// The query for a page of the objects that refer to an item.
-fn referrers_query(listed: &RelatedList, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
-    ListQuery {
-        type_name: listed.type_name.to_owned(),
-        projects: item.project.iter().cloned().collect(),
-        linked: Some(Link { field: listed.field.to_owned(), to: item.id.clone() }),
-        limit,
-        offset,
-    }
-}
 
 /// A page of the objects that pass a test, of all that a query means; only that page is held in
 /// memory.

@@ -214,13 +214,8 @@ pub(crate) fn append_message(
 ) -> Result<StoredObject, DomainError> {
     let mut properties = json!({ "message": text });
     // If the conversation belongs to a session, so does the message.
-    let sessions = tx.list(&ListQuery {
-        type_name: "session".to_owned(),
-        projects: Vec::new(),
-        linked: Some(Link { field: CONVERSATION_ID.to_owned(), to: conversation_id.to_owned() }),
-        limit: 1,
-        offset: 0,
-    })?;
+    let sessions =
+        tx.list(&ListQuery::of_type("session").linked_to(CONVERSATION_ID, conversation_id).page(1, 0))?;
     if let Some(session) = sessions.items.first() {
         properties["session_id"] = json!(session.id);
     }
@@ -267,13 +262,8 @@ pub(super) fn count_messages(
     project: &ProjectId,
     conversation: &str,
 ) -> Result<usize, DomainError> {
-    let query = ListQuery {
-        type_name: "message".to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: CONVERSATION_ID.to_owned(), to: conversation.to_owned() }),
-        limit: 1,
-        offset: 0,
-    };
+    let query =
+        ListQuery::of_type("message").in_project(project).linked_to(CONVERSATION_ID, conversation).page(1, 0);
     Ok(tx.list(&query)?.total)
 }
 

@@ -8,7 +8,7 @@ use crate::guardrails::{Approval, ApprovalSubject, Status};
 use crate::models::Message;
 use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_model::ProjectId;
-use formwork_store_core::{Link, ListQuery};
+use formwork_store_core::ListQuery;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::{HashMap, HashSet};
@@ -108,13 +108,10 @@ async fn turns(
     conversation_id: &str,
     speakers: Speakers,
 ) -> Result<Vec<Message>> {
-    let mut query = ListQuery {
-        type_name: "message".to_owned(),
-        projects: vec![agent.project.clone()],
-        linked: Some(Link { field: "conversation_id".to_owned(), to: conversation_id.to_owned() }),
-        limit: generation::context_size(agent).unwrap_or(MAX_MESSAGES).clamp(1, MAX_MESSAGES),
-        offset: 0,
-    };
+    let mut query = ListQuery::of_type("message")
+        .in_project(&agent.project)
+        .linked_to("conversation_id", conversation_id)
+        .page(generation::context_size(agent).unwrap_or(MAX_MESSAGES).clamp(1, MAX_MESSAGES), 0);
     let mut page = runtime.reader.objects(&query).await?;
     // The list is oldest first, so the latest messages are on its last page.
     if page.total > query.limit {

@@ -52,13 +52,8 @@ pub(super) async fn read(scope: &Scope<'_>, paths: &[&str]) -> Result<Json> {
 /// Sums the tokens and cost of the project, or of a run, over the last `millis`. The cost is `None` if an event has no
 /// price, and the whole result is `None` if there are too many events.
 async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option<(u64, Option<f64>)>> {
-    let mut query = ListQuery {
-        type_name: "usage_event".to_owned(),
-        projects: vec![scope.project.clone()],
-        linked: run.map(|run| Link { field: "orchestration_run_id".to_owned(), to: run.to_owned() }),
-        limit: 1,
-        offset: 0,
-    };
+    let of_run = run.map(|run| Link { field: "orchestration_run_id".to_owned(), to: run.to_owned() });
+    let mut query = ListQuery::of_type("usage_event").in_project(scope.project).linked(of_run).page(1, 0);
     let now = scope.runtime.now();
     let total = scope.runtime.reader.objects(&query).await?.total;
     let mut end = total;

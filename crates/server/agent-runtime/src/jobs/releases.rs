@@ -7,7 +7,7 @@ use crate::{Code, Error, Permit, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::ActorId;
 use formwork_platform::work::{find_version, restore_version};
-use formwork_store_core::{Link, ListQuery};
+use formwork_store_core::ListQuery;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
@@ -150,13 +150,8 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
 
 /// The id of the gate's latest finished run for this version. Fails if there is none, or if that run did not pass.
 fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Result<String> {
-    let mut query = ListQuery {
-        type_name: "eval_run".to_owned(),
-        projects: vec![agent.project.clone()],
-        linked: Some(Link { field: "eval_id".to_owned(), to: gate.to_owned() }),
-        limit: 1,
-        offset: 0,
-    };
+    let mut query =
+        ListQuery::of_type("eval_run").in_project(&agent.project).linked_to("eval_id", gate).page(1, 0);
     let mut end = tx.raw.list(&query)?.total;
     let mut why = format!("Eval '{gate}' has no passed run of version {version}.");
     // Runs are listed oldest first, so search backwards from the last page.

@@ -56,7 +56,7 @@ impl Book {
         let mut book = Vec::new();
         for tier in tiers {
             let mut prices = Vec::new();
-            for StoredObject { id, doc, .. } in all(tx, tier)? {
+            for StoredObject { id, doc, .. } in tx.raw.list(&tier.page(usize::MAX, 0))?.items {
                 let price = Price::deserialize(&doc["properties"]);
                 let price = price.map_err(|_| Error::internal(format!("the price '{id}' is unreadable")))?;
                 if (&price.provider, &price.model) == (&used.provider, &used.model)
@@ -82,20 +82,6 @@ impl Book {
         let name = name.to_owned();
         let unit = "token".to_owned();
         Component { name, quantity, unit, billable: true, unit_price, cost_usd, price_id }
-    }
-}
-
-/// Reads every page of a query.
-fn all(tx: &mut Tx<'_>, mut query: ListQuery) -> Result<Vec<StoredObject>> {
-    let mut found = Vec::new();
-    loop {
-        let page = tx.raw.list(&query)?.items;
-        let is_last = page.len() < query.limit;
-        found.extend(page);
-        query.offset = found.len();
-        if is_last {
-            return Ok(found);
-        }
     }
 }
 

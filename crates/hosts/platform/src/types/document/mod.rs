@@ -323,13 +323,7 @@ fn write_chunks(
 }
 
 fn delete_chunks(tx: &mut dyn DomainTx, project: &ProjectId, document: &str) -> Result<(), DomainError> {
-    let query = ListQuery {
-        type_name: CHUNK.to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: DOCUMENT_LINK.to_owned(), to: document.to_owned() }),
-        limit: 200,
-        offset: 0,
-    };
+    let query = ListQuery::of_type(CHUNK).in_project(project).linked_to(DOCUMENT_LINK, document).page(200, 0);
     loop {
         let page = tx.list(&query)?;
         if page.items.is_empty() {

@@ -10,7 +10,7 @@ use crate::findings::Refusal;
 use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
 use crate::versions::find_version;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, ProjectId, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
 
 pub(crate) struct EvalRun;
@@ -199,12 +199,7 @@ fn check_baseline(tx: &mut dyn DomainTx, eval: &str, baseline: &Json) -> Result<
 
 /// The number of items in a dataset.
 fn count(tx: &mut dyn DomainTx, project: &ProjectId, dataset: &str) -> Result<usize, DomainError> {
-    let query = ListQuery {
-        type_name: "dataset_item".to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: "dataset_id".to_owned(), to: dataset.to_owned() }),
-        limit: 1,
-        offset: 0,
-    };
+    let query =
+        ListQuery::of_type("dataset_item").in_project(project).linked_to("dataset_id", dataset).page(1, 0);
     Ok(tx.list(&query)?.total)
 }

@@ -15,7 +15,7 @@ use crate::types::message;
 use crate::view::representation;
 use formwork_core_model::{ErrorCode, Json, Kind, Path};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) const FORK: &str = "ForkSession";
@@ -149,18 +149,9 @@ fn messages(
 ) -> Result<(Vec<StoredObject>, usize), DomainError> {
     let conversation =
         Document::from_object(session)?.system.get(CONVERSATION_ID).cloned().unwrap_or_default();
-    let page =
-        tx.list(&linked(session, "message", CONVERSATION_ID, conversation.as_str().unwrap_or_default()))?;
+    let of_conversation =
+        ListQuery::of_type("message").linked_to(CONVERSATION_ID, conversation.as_str().unwrap_or_default());
+    let projects = session.project.iter().cloned().collect();
+    let page = tx.list(&ListQuery { projects, ..of_conversation.page(MOST, 0) })?;
     Ok((page.items, page.total))
-}
-
-/// The query for objects in a session's project that link to an id.
-fn linked(session: &StoredObject, type_name: &str, field: &str, to: &str) -> ListQuery {
-    ListQuery {
-        type_name: type_name.to_owned(),
-        projects: session.project.iter().cloned().collect(),
-        linked: Some(Link { field: field.to_owned(), to: to.to_owned() }),
-        limit: MOST,
-        offset: 0,
-    }
 }

@@ -268,13 +268,10 @@ fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<()
         return Ok(());
     }
     // The store can filter by one link, so the actor's sessions are scanned for this agent.
-    let mut query = ListQuery {
-        type_name: "session".to_owned(),
-        projects: vec![context.project.clone()],
-        linked: Some(Link { field: "actor_id".to_owned(), to: actor_id.to_owned() }),
-        limit: PAGE,
-        offset: 0,
-    };
+    let mut query = ListQuery::of_type("session")
+        .in_project(context.project)
+        .linked_to("actor_id", actor_id)
+        .page(PAGE, 0);
     let now = tx.now()?;
     loop {
         let page = tx.list(&query)?;

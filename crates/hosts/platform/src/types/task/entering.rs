@@ -16,13 +16,13 @@ use crate::caller::CallerKind;
 use crate::definition::{Act, PlatformCatalog};
 use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::ids::new_id;
-use crate::marks::{PAUSED, marked};
+use crate::marks::PAUSED;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::view::{self, iso};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
 /// Creates a task from the body of a request, in a state of its workflow or else in the initial one.
@@ -222,11 +222,7 @@ pub(crate) fn cancel_run(
 
 /// The tasks that wait for a run or an approval.
 pub fn awaiting(tx: &mut dyn DomainTx, id: &str) -> Result<Vec<StoredObject>, DomainError> {
-    let query = ListQuery {
-        linked: Some(Link { field: AWAITS.to_owned(), to: id.to_owned() }),
-        ..marked("task", AWAITS, 1)
-    };
-    Ok(tx.list(&query)?.items)
+    Ok(tx.list(&ListQuery::of_type("task").linked_to(AWAITS, id).page(1, 0))?.items)
 }
 
 /// Queues the task that waits for a run. A claimed task is skipped: its process reads the run before it releases it.
