@@ -52,16 +52,7 @@ impl Document {
 
     /// The stored JSON form. Empty parts are left out.
     pub(crate) fn to_json(&self) -> Json {
-        let mut members = Map::new();
-        members.insert("properties".to_owned(), self.properties.clone());
-        if !self.sealed.is_empty() {
-            let paths = self.sealed.iter().map(|path| path.segments().iter().map(segment_json).collect());
-            members.insert("sealed".to_owned(), Json::Array(paths.collect()));
-        }
-        if !self.system.is_empty() {
-            members.insert("system".to_owned(), Json::Object(self.system.clone()));
-        }
-        Json::Object(members)
+        json!(self)
     }
 
     /// Builds a document in which the values at `secrets` are encrypted. The paths must come from [`effective`].
@@ -167,13 +158,6 @@ impl Document {
 pub(crate) fn cannot_be_opened(path: &Path) -> Refusal {
     let message = format!("The stored secret at `{path}` cannot be opened with this instance's key");
     Refusal::new(ErrorCode::SecretNotDecryptable, message)
-}
-
-fn segment_json(segment: &Segment) -> Json {
-    match segment {
-        Segment::Key(key) => Json::from(&**key),
-        Segment::Index(index) => Json::from(*index),
-    }
 }
 
 /// Keeps the paths that have a non-null value and do not lie below another of the paths.

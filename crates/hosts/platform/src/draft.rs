@@ -124,24 +124,12 @@ pub(crate) fn insert(
     Ok(CreatedObject { object: inserted.map_err(conflict)?, revealed })
 }
 
-/// Changes an object. One that would stay as it is is not written, so that its version and time
-/// tell when it last changed.
+/// Changes an object, and unsets the properties in `removed`. One that would stay as it is is not written, so that
+/// its version and time tell when it last changed.
 ///
 /// # Errors
 /// A refusal, a version conflict, a taken key, or a fault of the store.
 pub(crate) fn update(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    entry: &TypeEntry,
-    key: &InstanceKey,
-    object: StoredObject,
-    given: &WriteInput,
-) -> Result<StoredObject, DomainError> {
-    update_without(tx, catalog, entry, key, object, given, &[])
-}
-
-/// An [`update`] that also clears some properties.
-pub(crate) fn update_without(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
     entry: &TypeEntry,

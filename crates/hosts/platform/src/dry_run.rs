@@ -155,15 +155,9 @@ impl DryRun<'_> {
         let removed = std::mem::take(&mut write.removed);
         let given = self.given(write, Completeness::Partial);
         let updated = match self.own_object(&entry, id)? {
-            Some(object) => draft::update_without(
-                &mut self.tx,
-                registry::catalog(),
-                &entry,
-                self.key,
-                object,
-                &given,
-                &removed,
-            ),
+            Some(object) => {
+                draft::update(&mut self.tx, registry::catalog(), &entry, self.key, object, &given, &removed)
+            }
             None => Err(DomainError::NotFound { id: id.to_owned() }),
         };
         self.written(&entry, updated)

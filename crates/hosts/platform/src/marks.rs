@@ -23,7 +23,7 @@ pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
 }
 
 /// The link that lists an object under a mark.
-fn mark(member: &str) -> Link {
+pub(crate) fn mark(member: &str) -> Link {
     Link { field: member.to_owned(), to: member.to_owned() }
 }
 

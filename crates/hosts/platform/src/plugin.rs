@@ -122,8 +122,7 @@ impl ResourcePlugin for Platform {
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
-            let object =
-                draft::update_without(tx, registry::catalog(), &job_entry, &key, object, &given, &removed)?;
+            let object = draft::update(tx, registry::catalog(), &job_entry, &key, object, &given, &removed)?;
             Ok(json!(View::from_object(&job_entry, &key, &object)?))
         });
         self.call(context, operation, &entry, job).await

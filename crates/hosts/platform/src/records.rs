@@ -64,14 +64,8 @@ pub fn update(
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
     let entry = registry::catalog().require(&object.type_name)?;
-    draft::update(
-        tx,
-        registry::catalog(),
-        entry,
-        key,
-        object,
-        &WriteInput::plain(properties, Completeness::Partial, actor),
-    )
+    let given = WriteInput::plain(properties, Completeness::Partial, actor);
+    draft::update(tx, registry::catalog(), entry, key, object, &given, &[])
 }
 
 /// Changes the stored properties and the system part without asking the type's rules. Keys and links follow.

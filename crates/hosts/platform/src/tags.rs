@@ -9,7 +9,6 @@ use crate::node::Node;
 use crate::properties::Completeness;
 use crate::route::{ActionBody, ActionMethod, RestAction};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};
 
@@ -100,14 +99,8 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
     };
     // Null removes a tag.
     let tags: Map<_, _> = tags.into_iter().filter(|(_, value)| !value.is_null()).collect();
-    let given = WriteInput {
-        properties: Secret::new(json!({ TAGS: tags })),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness: Completeness::Partial,
-        actor: act.actor.clone(),
-    };
-    let object = draft::update(tx, act.catalog, act.entry, act.key, act.object.clone(), &given)?;
+    let given = WriteInput::plain(json!({ TAGS: tags }), Completeness::Partial, act.actor);
+    let object = draft::update(tx, act.catalog, act.entry, act.key, act.object.clone(), &given, &[])?;
     Ok(Json::Object(masked_tags(&Document::from_object(&object)?)))
 }
 

@@ -16,7 +16,6 @@ use crate::types::file::content_id;
 use crate::view::representation;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
-use formwork_secret::Secret;
 use formwork_store_core::{DomainJob, NewObject, StoredObject, UnreadableRecord};
 use serde_json::{Map, json};
 use std::sync::Arc;
@@ -55,13 +54,7 @@ impl Platform {
         let entry = served(&TypeName::from(FILE))?;
         let (bytes, properties) = split(fields::members(body)?)?;
         let properties = body::of_create(&entry, Some(project), Json::Object(properties))?;
-        let given = WriteInput {
-            properties: Secret::new(properties),
-            secret_paths: Vec::new(),
-            kept_paths: Vec::new(),
-            completeness: Completeness::Whole,
-            actor: caller.actor.clone(),
-        };
+        let given = WriteInput::plain(properties, Completeness::Whole, &caller.actor);
         let key = self.key.clone();
         let project = project.clone();
         let job_entry = Arc::clone(&entry);

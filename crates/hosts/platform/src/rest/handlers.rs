@@ -16,7 +16,6 @@ use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
 use formwork_core_model::{ClientToken, ErrorCode, Json, ProjectId, TypeName};
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -58,13 +57,7 @@ impl Platform {
             let entry = served(type_name)?;
             let home = home(&entry, project)?;
             let properties = body::of_create(&entry, home.as_ref(), body)?;
-            let given = WriteInput {
-                properties: Secret::new(properties),
-                secret_paths: Vec::new(),
-                kept_paths: Vec::new(),
-                completeness: Completeness::Whole,
-                actor: caller.actor.clone(),
-            };
+            let given = WriteInput::plain(properties, Completeness::Whole, &caller.actor);
             let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
             let key = self.key.clone();
             let job_entry = Arc::clone(&entry);
@@ -134,13 +127,7 @@ impl Platform {
         Box::pin(async move {
             let entry = served(type_name)?;
             let (properties, cleared) = body::of_update(&entry, body)?;
-            let given = WriteInput {
-                properties: Secret::new(properties),
-                secret_paths: Vec::new(),
-                kept_paths: Vec::new(),
-                completeness: Completeness::Partial,
-                actor: caller.actor.clone(),
-            };
+            let given = WriteInput::plain(properties, Completeness::Partial, &caller.actor);
             let key = self.key.clone();
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
@@ -156,15 +143,8 @@ impl Platform {
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                     return Err(DomainError::VersionConflict { id, expected, found: object.version });
                 }
-                let object = draft::update_without(
-                    tx,
-                    registry::catalog(),
-                    &job_entry,
-                    &key,
-                    object,
-                    &given,
-                    &cleared,
-                )?;
+                let object =
+                    draft::update(tx, registry::catalog(), &job_entry, &key, object, &given, &cleared)?;
                 if let Some(call_hooks) = &call_hooks {
                     // Access must also hold for the changed object, or the whole transaction fails.
                     call_hooks.changed(&object)?;

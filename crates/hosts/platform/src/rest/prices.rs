@@ -14,7 +14,6 @@ use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, DomainTx};
 use serde_json::json;
 use std::sync::Arc;
@@ -41,13 +40,11 @@ impl Platform {
         }
         let entry = served(&TypeName::from(TYPE))?;
         let given = prices.into_iter().map(|price| {
-            Ok(WriteInput {
-                properties: Secret::new(body::of_create(&entry, Some(project), price)?),
-                secret_paths: Vec::new(),
-                kept_paths: Vec::new(),
-                completeness: Completeness::Whole,
-                actor: caller.actor.clone(),
-            })
+            Ok(WriteInput::plain(
+                body::of_create(&entry, Some(project), price)?,
+                Completeness::Whole,
+                &caller.actor,
+            ))
         });
         // The fields of all prices are checked before the transaction begins.
         let given = given.collect::<Result<Vec<_>, Refusal>>()?;
@@ -58,7 +55,9 @@ impl Platform {
             let set = given.iter().map(|given| {
                 let id = new_id(job_entry.definition().id_prefix);
                 let object = match existing(tx, &job_entry, &project, given)? {
-                    Some(object) => draft::update(tx, registry::catalog(), &job_entry, &key, object, given)?,
+                    Some(object) => {
+                        draft::update(tx, registry::catalog(), &job_entry, &key, object, given, &[])?
+                    }
                     None => {
                         draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), given)?
                             .object

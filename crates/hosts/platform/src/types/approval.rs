@@ -83,9 +83,7 @@ impl PlatformType for Approval {
 
     /// Indexes the approval as waiting, if it is, and under its orchestration run.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let run = system.get(RUN_OF_APPROVAL).and_then(Json::as_str);
-        let run = run.map(|to| Link { field: RUN_OF_APPROVAL.to_owned(), to: to.to_owned() });
-        marks(system, PAUSED).into_iter().chain(run).collect()
+        marks(system, PAUSED).into_iter().chain(super::queued::links(system, &[RUN_OF_APPROVAL])).collect()
     }
 
     /// Copies the id of the orchestration run to the system part, from which `system_links` indexes it.

@@ -131,11 +131,7 @@ impl PlatformType for Message {
 
     /// Indexes the message under its conversation and its actor.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let link = |field: &str| {
-            let to = system.get(field)?.as_str()?;
-            Some(Link { field: field.to_owned(), to: to.to_owned() })
-        };
-        [CONVERSATION_ID, ACTOR_ID].into_iter().filter_map(link).collect()
+        queued::links(system, &[CONVERSATION_ID, ACTOR_ID])
     }
 
     /// Places a new message at the end of its session's conversation, and updates the session's last activity. The

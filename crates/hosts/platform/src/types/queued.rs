@@ -1,13 +1,14 @@
 //! The parts that runs and deliveries share: a status in the system part, and cancelling.
 
 use crate::automation::{queue, runs};
-use crate::definition::{Act, Extra, Filter};
+use crate::caller::CallerKind;
+use crate::definition::{Act, Extra, Filter, PlatformCatalog};
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
 use crate::findings::Refusal;
 use crate::rewrite::rewrite;
 use crate::view::{iso, representation};
-use formwork_core_model::{ErrorCode, Json};
+use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 
@@ -125,4 +126,27 @@ fn end(
         system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
         system.retain(|name, _| !["required_action", "active_nodes"].contains(&name.as_str()));
     })
+}
+
+/// Cancels a run of either type as its route does, on behalf of `actor`.
+pub(crate) fn cancel_as(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    object: StoredObject,
+    actor: &ActorId,
+) -> Result<(), DomainError> {
+    let entry = catalog.require(&object.type_name)?;
+    let body = &Map::new();
+    let cancel = Act {
+        operation: "CancelRun",
+        catalog,
+        entry,
+        key,
+        object,
+        actor,
+        actor_kind: CallerKind::User,
+        body,
+    };
+    entry.kind().run_action(tx, cancel).map(drop)
 }

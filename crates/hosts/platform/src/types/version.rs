@@ -222,5 +222,5 @@ pub(crate) fn restore_version(
         completeness: Completeness::Whole,
         actor: actor.clone(),
     };
-    draft::update(tx, catalog, entry_of(catalog, &object)?, key, object, &given)
+    draft::update(tx, catalog, entry_of(catalog, &object)?, key, object, &given, &[])
 }

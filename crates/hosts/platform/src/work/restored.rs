@@ -5,18 +5,16 @@
 
 use super::{audit_feed, reschedule};
 use crate::automation::queue::{self, Entry, Kind};
-use crate::caller::CallerKind;
-use crate::definition::Act;
 use crate::marks::{PAUSED, RUNNING, marked};
 use crate::pause::{ACTS_FROM, PAUSED_EVENTS, RESTORED};
 use crate::records;
 use crate::registry;
 use crate::rewrite::{clear, rewrite};
-use crate::types::{document::ingested::Ingestion, task as tasks};
+use crate::types::{document::ingested::Ingestion, queued, task as tasks};
 use crate::view::iso;
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
-use serde_json::{Map, json};
+use serde_json::json;
 
 pub use crate::pause::is_restored as is_marked;
 
@@ -125,24 +123,11 @@ pub fn discard(
     let error = json!({ "code": ErrorCode::Canceled.as_str(), "message": DISCARDED });
     match kind {
         Kind::Task => return tasks::discard(tx, registry::catalog(), key, &object, error, actor),
+        Kind::Run | Kind::EvalRun => return queued::cancel_as(tx, registry::catalog(), key, object, actor),
         Kind::AuditFeed => return audit_feed::restart(tx, key, &object),
         _ => {}
     }
-    if matches!(kind, Kind::Run | Kind::EvalRun) {
-        let entry = registry::catalog().require(&object.type_name)?;
-        let body = &Map::new();
-        let cancel = Act {
-            operation: "CancelRun",
-            catalog: registry::catalog(),
-            entry,
-            key,
-            object,
-            actor,
-            actor_kind: CallerKind::User,
-            body,
-        };
-        return entry.kind().run_action(tx, cancel).map(drop);
-    }
+
     // The rest are deliveries and trigger firings, which are recorded as failed.
     queue::remove(tx, id)?;
     let now = iso(tx.now()?);

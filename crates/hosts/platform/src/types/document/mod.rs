@@ -146,8 +146,7 @@ impl PlatformType for Document {
 
     /// Indexes the document under its backing file.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let file = system.get(FILE_ID).and_then(Json::as_str);
-        file.map(|to| Link { field: FILE_ID.to_owned(), to: to.to_owned() }).into_iter().collect()
+        super::queued::links(system, &[FILE_ID])
     }
 
     /// The backing file is deleted with the document.

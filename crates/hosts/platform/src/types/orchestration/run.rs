@@ -6,7 +6,7 @@ use crate::automation::queue;
 use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteContext};
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
-use crate::marks::UNFINISHED_RUN;
+use crate::marks::{UNFINISHED_RUN, mark};
 use crate::node::Node;
 use crate::route::{RestAction, RestRoute};
 use crate::types::session::context_credentials;
@@ -139,16 +139,8 @@ impl PlatformType for OrchestrationRun {
 
     /// Indexes the run under its parent run, and as unfinished until it ends.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let parent = system.get(PARENT).and_then(Json::as_str);
-        let links = [
-            parent.map(|to| (PARENT, to)),
-            queued::has_open_status(system).then_some((UNFINISHED_RUN, UNFINISHED_RUN)),
-        ];
-        links
-            .into_iter()
-            .flatten()
-            .map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() })
-            .collect()
+        let unfinished = queued::has_open_status(system).then(|| mark(UNFINISHED_RUN));
+        queued::links(system, &[PARENT]).into_iter().chain(unfinished).collect()
     }
 
     /// Parses the list's `status` filter.

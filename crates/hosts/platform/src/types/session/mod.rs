@@ -18,7 +18,6 @@ use formwork_core_model::setting_names::has_credential_word;
 use formwork_core_model::{
     ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp,
 };
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
@@ -162,11 +161,7 @@ impl PlatformType for Session {
 
     /// Indexes the session under its conversation, and under the session that it was forked from.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let link = |field: &str| {
-            let to = system.get(field)?.as_str()?.to_owned();
-            Some(Link { field: field.to_owned(), to })
-        };
-        [CONVERSATION_ID, fork::FROM].into_iter().filter_map(link).collect()
+        super::queued::links(system, &[CONVERSATION_ID, fork::FROM])
     }
 
     /// Forks the session, or reads, replaces or merges its tags.
@@ -302,13 +297,7 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
 fn start_conversation(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<String, DomainError> {
     let Some(entry) = context.catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": context.after.get("actor_id") });
-    let given = WriteInput {
-        properties: Secret::new(properties),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness: Completeness::Whole,
-        actor: context.actor.clone(),
-    };
+    let given = WriteInput::plain(properties, Completeness::Whole, context.actor);
     let id = new_id(entry.definition().id_prefix);
     Ok(draft::create(tx, context.catalog, entry, context.key, &id, Some(context.project), &given)?.object.id)
 }

@@ -13,17 +13,17 @@ use crate::automation::{
 };
 use crate::body;
 use crate::caller::CallerKind;
-use crate::definition::{Act, PlatformCatalog};
+use crate::definition::PlatformCatalog;
 use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::ids::new_id;
 use crate::marks::PAUSED;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
+use crate::types::queued;
 use crate::view::{self, iso};
 use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
-use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
-use serde_json::{Map, json};
+use serde_json::json;
 
 /// Creates a task from the body of a request, in a state of its workflow or else in the initial one.
 pub(crate) fn create(
@@ -36,13 +36,8 @@ pub(crate) fn create(
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let entry = catalog.require("task")?;
-    let given = WriteInput {
-        properties: Secret::new(body::of_create(entry, Some(project), body)?),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness: Completeness::Whole,
-        actor: by.actor.clone(),
-    };
+    let given =
+        WriteInput::plain(body::of_create(entry, Some(project), body)?, Completeness::Whole, &by.actor);
     let task =
         draft::insert(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
     // Unlike `draft::create`, `insert` has not placed the task or emitted an event.
@@ -205,19 +200,7 @@ pub(crate) fn cancel_run(
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)?.filter(|run| !has_ended(run)) else { return Ok(()) };
-    let entry = catalog.require(&object.type_name)?;
-    let body = &Map::new();
-    let cancel = Act {
-        operation: "CancelRun",
-        catalog,
-        entry,
-        key,
-        object,
-        actor,
-        actor_kind: CallerKind::User,
-        body,
-    };
-    entry.kind().run_action(tx, cancel).map(drop)
+    queued::cancel_as(tx, catalog, key, object, actor)
 }
 
 /// The tasks that wait for a run or an approval.

@@ -214,7 +214,7 @@ pub(crate) fn write_payload(
     let payload =
         merged(Document::from_object(task)?.open_whole(key, &task.id)?.properties.expose(), changes);
     let given = WriteInput::plain(json!({ "payload": payload }), Completeness::Partial, actor);
-    draft::update(tx, catalog, catalog.require(&task.type_name)?, key, task.clone(), &given)
+    draft::update(tx, catalog, catalog.require(&task.type_name)?, key, task.clone(), &given, &[])
 }
 
 /// Makes a task wait for an approval. Nothing that the request brings takes effect before it is approved.
