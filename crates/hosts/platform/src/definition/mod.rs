@@ -35,7 +35,6 @@ pub(crate) const LABEL: &str = "version_label";
 
 /// The static description of a type.
 pub(crate) struct Definition {
-    pub(crate) name: &'static str,
     /// The type's name in validation messages.
     pub(crate) title: &'static str,
     /// The type's name in other messages.
@@ -446,8 +445,11 @@ impl TypeEntry {
         let mut definition = kind.define();
         let mut properties: IndexMap<Arc<str>, PropertySchema> =
             definition.properties.drain(..).map(|(name, property)| (name.into(), property)).collect();
-        let of =
-            |properties| Schema { type_name: definition.name.into(), doc: definition.doc.into(), properties };
+        let of = |properties| Schema {
+            type_name: definition.route.type_name.into(),
+            doc: definition.doc.into(),
+            properties,
+        };
         let schema = Arc::new(of(properties.clone()));
         // The stored schema also has the properties that only the REST API can set.
         properties.extend(kind.rest_properties().into_iter().map(|(name, property)| (name.into(), property)));
@@ -470,7 +472,7 @@ impl TypeEntry {
     }
 
     pub(crate) fn name(&self) -> &'static str {
-        self.definition.name
+        self.definition.route.type_name
     }
 
     pub(crate) fn srn_parent(&self) -> Option<&'static str> {

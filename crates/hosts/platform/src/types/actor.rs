@@ -45,7 +45,6 @@ impl PlatformType for Actor {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "actor",
             title: "actor",
             noun: "Actor",
             id_prefix: "actor",

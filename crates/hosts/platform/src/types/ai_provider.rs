@@ -59,7 +59,6 @@ impl PlatformType for AiProvider {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "ai_provider",
             title: "AI provider",
             noun: "AI provider",
             id_prefix: "aip",

@@ -75,7 +75,6 @@ impl PlatformType for ApiKey {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: NAME,
             title: "API key",
             noun: "API key",
             id_prefix: "key",

@@ -27,7 +27,6 @@ impl PlatformType for Approval {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc);
         Definition {
-            name: "approval",
             title: "approval",
             noun: "Approval",
             id_prefix: "apr",

@@ -31,7 +31,6 @@ impl PlatformType for Chat {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable().create_only();
         Definition {
-            name: "chat",
             title: "chat",
             noun: "Chat",
             id_prefix: "chat",

@@ -70,7 +70,6 @@ impl PlatformType for Conversation {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "conversation",
             title: "conversation",
             noun: "Conversation",
             id_prefix: "conv",

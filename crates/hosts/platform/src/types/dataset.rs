@@ -31,7 +31,6 @@ impl PlatformType for Dataset {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "dataset",
             title: "dataset",
             noun: "Dataset",
             id_prefix: "dset",

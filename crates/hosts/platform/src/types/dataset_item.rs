@@ -40,7 +40,6 @@ impl PlatformType for DatasetItem {
     fn define(&self) -> Definition {
         let of = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc);
         Definition {
-            name: "dataset_item",
             title: "DatasetItem",
             noun: "Dataset item",
             id_prefix: "dsit",

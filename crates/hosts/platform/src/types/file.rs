@@ -47,7 +47,6 @@ impl PlatformType for File {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable();
         Definition {
-            name: "file",
             title: "file",
             noun: "File",
             id_prefix: "file",

@@ -41,7 +41,6 @@ impl PlatformType for Generation {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
-            name: "generation",
             title: "generation",
             noun: "Generation",
             id_prefix: "gen",

@@ -74,7 +74,6 @@ impl PlatformType for Guardrail {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "guardrail",
             title: "guardrail",
             noun: "Guardrail",
             id_prefix: "guard",

@@ -36,7 +36,6 @@ impl PlatformType for IngestionRule {
         let number = |doc: &'static str| PropertySchema::new(Kind::Integer, doc).nullable();
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
-            name: "ingestion_rule",
             title: "ingestion rule",
             noun: "Ingestion rule",
             id_prefix: "igr",

@@ -32,7 +32,6 @@ impl PlatformType for Memory {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "memory",
             title: "memory",
             noun: "Memory",
             id_prefix: "mem",

@@ -36,7 +36,6 @@ impl PlatformType for MemoryEntry {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "memory_entry",
             title: "MemoryEntry",
             noun: "Memory entry",
             id_prefix: "mem_entry",

@@ -61,7 +61,6 @@ impl PlatformType for Message {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "message",
             title: "message",
             noun: "Message",
             id_prefix: "msg",

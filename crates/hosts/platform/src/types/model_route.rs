@@ -49,7 +49,6 @@ impl PlatformType for ModelRoute {
         let number =
             |doc: &'static str, value: u64| PropertySchema::new(Kind::Integer, doc).nullable().default(value);
         Definition {
-            name: "model_route",
             title: "model route",
             noun: "Model route",
             id_prefix: "route",

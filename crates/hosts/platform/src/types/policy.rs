@@ -35,7 +35,6 @@ impl PlatformType for Policy {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable();
         Definition {
-            name: "policy",
             title: "policy",
             noun: "Policy",
             id_prefix: "pol",

@@ -43,7 +43,6 @@ impl PlatformType for ProjectPrice {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "project_price",
             title: "project price",
             noun: "Project price",
             id_prefix: "price",

@@ -39,7 +39,6 @@ impl PlatformType for Quota {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "quota",
             title: "quota",
             noun: "Quota",
             id_prefix: "quota",

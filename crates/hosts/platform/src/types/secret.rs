@@ -39,7 +39,6 @@ impl PlatformType for Secret {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "secret",
             title: "secret",
             noun: "Secret",
             id_prefix: "sec",

@@ -26,7 +26,6 @@ impl PlatformType for Trace {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "trace",
             title: "trace",
             noun: "Trace",
             id_prefix: "trace",

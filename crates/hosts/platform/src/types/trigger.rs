@@ -59,7 +59,6 @@ impl PlatformType for Trigger {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "trigger",
             title: "trigger",
             noun: "Trigger",
             id_prefix: "trg",

@@ -55,7 +55,6 @@ impl PlatformType for TriggerFiring {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: NAME,
             title: "trigger firing",
             noun: "Trigger firing",
             id_prefix: "trg_fire",

@@ -141,7 +141,6 @@ impl PlatformType for Versions {
     fn define(&self) -> Definition {
         let parent = self.route.parent.map_or("", |parent| parent.type_name);
         Definition {
-            name: self.name,
             title: self.title,
             noun: self.noun,
             id_prefix: self.id_prefix,

@@ -47,7 +47,6 @@ impl PlatformType for Webhook {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "webhook",
             title: "webhook",
             noun: "Webhook",
             id_prefix: "wh",

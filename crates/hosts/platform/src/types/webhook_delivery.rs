@@ -37,7 +37,6 @@ impl PlatformType for WebhookDelivery {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).required();
         Definition {
-            name: "webhook_delivery",
             title: "webhook delivery",
             noun: "Webhook delivery",
             id_prefix: "wh_deliv",

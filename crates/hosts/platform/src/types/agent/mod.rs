@@ -81,7 +81,6 @@ impl PlatformType for Agent {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
-            name: "agent",
             title: "agent",
             noun: "Agent",
             id_prefix: "agent",

@@ -85,7 +85,6 @@ impl PlatformType for Document {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "document",
             title: "document",
             noun: "Document",
             id_prefix: "doc",

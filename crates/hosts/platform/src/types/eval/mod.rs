@@ -40,7 +40,6 @@ impl PlatformType for Eval {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "eval",
             title: "eval",
             noun: "Eval",
             id_prefix: "eval",

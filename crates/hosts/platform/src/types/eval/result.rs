@@ -24,7 +24,6 @@ impl PlatformType for EvalResult {
     fn define(&self) -> Definition {
         let of = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc);
         Definition {
-            name: "eval_result",
             title: "eval result",
             noun: "Eval result",
             id_prefix: "evres",

@@ -69,7 +69,6 @@ impl PlatformType for EvalRun {
     fn define(&self) -> Definition {
         let optional = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc).nullable();
         Definition {
-            name: "eval_run",
             title: "eval run",
             noun: "Eval run",
             id_prefix: "evrun",

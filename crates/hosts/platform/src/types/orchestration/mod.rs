@@ -52,7 +52,6 @@ impl PlatformType for Orchestration {
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
-            name: "orchestration",
             title: "orchestration",
             noun: "Orchestration",
             id_prefix: "orch",

@@ -61,7 +61,6 @@ impl PlatformType for OrchestrationRun {
     fn define(&self) -> Definition {
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
-            name: "orchestration_run",
             title: "orchestration run",
             noun: "Orchestration run",
             id_prefix: "orch_run",

@@ -81,7 +81,6 @@ impl PlatformType for Session {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "session",
             title: "session",
             noun: "Session",
             id_prefix: "sess",

@@ -97,7 +97,6 @@ impl PlatformType for TaskTransition {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: NAME,
             title: "task transition",
             noun: "Task transition",
             id_prefix: "task_tr",

@@ -90,7 +90,6 @@ impl PlatformType for Task {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
-            name: "task",
             title: "task",
             noun: "Task",
             id_prefix: "task",

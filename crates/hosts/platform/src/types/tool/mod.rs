@@ -65,7 +65,6 @@ impl PlatformType for Tool {
         let list =
             |doc: &'static str| PropertySchema::new(Kind::Array, doc).nullable().shaped(super::texts());
         Definition {
-            name: "tool",
             title: "tool",
             noun: "Tool",
             id_prefix: "tool",

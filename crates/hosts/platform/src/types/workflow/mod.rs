@@ -47,7 +47,6 @@ impl PlatformType for Workflow {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
         Definition {
-            name: "workflow",
             title: "workflow",
             noun: "Workflow",
             id_prefix: "wfl",
