@@ -17,7 +17,7 @@ use formwork_store_core::{
     AuditRecord, DomainError, DomainFailure, DomainTx, ListQuery, NewObject, ObjectChange, Page,
     StoredObject, UniqueKey,
 };
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 
 /// The most links that are searched for the objects behind an objection.
 const MAX_LINKS: usize = 1000;
@@ -135,13 +135,13 @@ impl DryRun<'_> {
         let made = draft::create(
             &mut self.tx,
             registry::catalog(),
-            &entry,
+            entry,
             self.key,
             &id,
             entry.home(self.project),
             &given,
         );
-        self.written(&entry, made.map(|made| made.object))
+        self.written(entry, made.map(|made| made.object))
     }
 
     /// Updates an object. The properties that `write` does not name keep their values.
@@ -154,22 +154,22 @@ impl DryRun<'_> {
         let entry = entry_of(type_name)?;
         let removed = std::mem::take(&mut write.removed);
         let given = self.given(write, Completeness::Partial);
-        let updated = match self.own_object(&entry, id)? {
+        let updated = match self.own_object(entry, id)? {
             Some(object) => {
-                draft::update(&mut self.tx, registry::catalog(), &entry, self.key, object, &given, &removed)
+                draft::update(&mut self.tx, registry::catalog(), entry, self.key, object, &given, &removed)
             }
             None => Err(DomainError::NotFound { id: id.to_owned() }),
         };
-        self.written(&entry, updated)
+        self.written(entry, updated)
     }
 
     /// Deletes an object, if it exists.
     pub fn delete(&mut self, type_name: &TypeName, id: &str) -> Result<(), DryRunError> {
         let entry = entry_of(type_name)?;
-        let Some(object) = self.own_object(&entry, id)? else { return Ok(()) };
+        let Some(object) = self.own_object(entry, id)? else { return Ok(()) };
         let Err(error) = deletion::delete(&mut self.tx, self.key, &object, false) else { return Ok(()) };
-        let objection = objection(&entry, error)?;
-        let referrers = self.referrers(&entry, id)?;
+        let objection = objection(entry, error)?;
+        let referrers = self.referrers(entry, id)?;
         Err(DryRunError::Refused(Objection { referrers, ..objection }))
     }
 
@@ -243,7 +243,7 @@ impl From<DomainError> for DryRunError {
 }
 
 /// The entry of a type that templates may declare, or an objection.
-fn entry_of(type_name: &TypeName) -> Result<Arc<TypeEntry>, DryRunError> {
+fn entry_of(type_name: &TypeName) -> Result<&'static TypeEntry, DryRunError> {
     Platform::declarable(type_name).ok_or_else(|| {
         DryRunError::Refused(Objection {
             code: ErrorCode::ValidationFailed,

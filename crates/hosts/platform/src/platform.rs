@@ -100,7 +100,7 @@ impl Platform {
     }
 
     /// The entry of a type, if templates may declare it.
-    pub(crate) fn declarable(name: &TypeName) -> Option<Arc<TypeEntry>> {
-        registry::catalog().declarable(name.as_str()).cloned()
+    pub(crate) fn declarable(name: &TypeName) -> Option<&'static TypeEntry> {
+        registry::catalog().declarable(name.as_str()).map(Arc::as_ref)
     }
 }

@@ -21,7 +21,7 @@ use formwork_plugin::{
 use formwork_store_core::{DomainError, DomainJob, ListQuery, StoreError};
 use serde::Deserialize;
 use serde_json::json;
-use std::{collections::BTreeSet, error::Error as _, sync::Arc};
+use std::{collections::BTreeSet, error::Error as _};
 
 const NAMESPACE: &str = "platform";
 /// The most ids that one page of a list holds.
@@ -63,15 +63,14 @@ impl ResourcePlugin for Platform {
         };
         let key = self.key.clone();
         let project = context.project.clone();
-        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
-            let id = new_id(job_entry.definition().id_prefix);
-            let home = job_entry.home(&project);
+            let id = new_id(entry.definition().id_prefix);
+            let home = entry.home(&project);
             // Secrets that are returned once, in `made.revealed`, are dropped: only REST returns them.
-            let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, home, &given)?;
-            Ok(json!(View::from_object(&job_entry, &key, &made.object)?))
+            let made = draft::create(tx, registry::catalog(), entry, &key, &id, home, &given)?;
+            Ok(json!(View::from_object(entry, &key, &made.object)?))
         });
-        self.call(context, operation, &entry, job).await
+        self.call(context, operation, entry, job).await
     }
 
     /// Reads an object's properties and the digests of its secrets. One of another type or project is absent.
@@ -82,7 +81,7 @@ impl ResourcePlugin for Platform {
         let entry = Self::declarable(&resource_type);
         let ours = entry.zip(found).filter(|(entry, object)| entry.owns(object, &context.project));
         let Some((entry, object)) = ours else { return Ok(ReadResult::absent(resource_type, native_id)) };
-        match View::from_object(&entry, &self.key, &object) {
+        match View::from_object(entry, &self.key, &object) {
             Ok(view) => Ok(ReadResult {
                 secret_digests: view.digests,
                 ..ReadResult::present(resource_type, native_id, view.properties)
@@ -118,14 +117,13 @@ impl ResourcePlugin for Platform {
         let key = self.key.clone();
         let project = context.project.clone();
         let id = request.native_id;
-        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
-            let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
+            let found = tx.get(id.as_str())?.filter(|object| entry.owns(object, &project));
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
-            let object = draft::update(tx, registry::catalog(), &job_entry, &key, object, &given, &removed)?;
-            Ok(json!(View::from_object(&job_entry, &key, &object)?))
+            let object = draft::update(tx, registry::catalog(), entry, &key, object, &given, &removed)?;
+            Ok(json!(View::from_object(entry, &key, &object)?))
         });
-        self.call(context, operation, &entry, job).await
+        self.call(context, operation, entry, job).await
     }
 
     /// Deletes an object with its cascade, never by force.
@@ -140,17 +138,16 @@ impl ResourcePlugin for Platform {
         };
         let project = context.project.clone();
         let id = request.native_id.clone();
-        let job_entry = Arc::clone(&entry);
         let key = self.key.clone();
         let job: DomainJob = Box::new(move |tx| {
-            let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
+            let found = tx.get(id.as_str())?.filter(|object| entry.owns(object, &project));
             // What is gone, or never was in this project, counts as deleted.
             if let Some(object) = found {
                 deletion::delete(tx, &key, &object, false)?;
             }
             Ok(Json::Null)
         });
-        match self.run(context, &entry, job).await {
+        match self.run(context, entry, job).await {
             Ok(_) => Ok(ProgressResult::deleted(request.native_id)),
             Err(failed) => failure(operation, failed),
         }
@@ -192,7 +189,7 @@ impl ResourcePlugin for Platform {
                 let Some(entry) = Self::declarable(type_name) else { continue };
                 let found = tx.get(id.as_str())?.filter(|object| entry.owns(object, &project));
                 let Some(object) = found else { continue };
-                if let Some(refusal) = blocked(tx, &entry, &object, false, &leaving)? {
+                if let Some(refusal) = blocked(tx, entry, &object, false, &leaving)? {
                     blockers.push(DeleteBlocker {
                         resource_type: type_name.clone(),
                         native_id: id.clone(),

@@ -10,14 +10,13 @@ use crate::properties::is_kind;
 use crate::registry;
 use crate::rest::{
     PlatformError,
-    handlers::{is_visible, served},
+    handlers::{find_permitted, served},
 };
 use crate::route::{ActionBody, ActionField, RestAction};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
-use formwork_store_core::{DomainError, DomainJob};
+use formwork_store_core::DomainJob;
 use futures_util::future::BoxFuture;
 use serde_json::Map;
-use std::sync::Arc;
 
 impl Platform {
     /// Carries out one of the actions of a type's route on an object.
@@ -41,33 +40,27 @@ impl Platform {
             let projects = projects.map(<[_]>::to_vec);
             let Caller { actor, kind: actor_kind } = caller.clone();
             let operation = action.operation;
-            let job_entry = Arc::clone(&entry);
             let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
-                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-                let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-                if let Some(call_hooks) = &call_hooks {
-                    // The access decision is checked again in the transaction, against the stored object.
-                    call_hooks.found(&object)?;
-                }
+                let object = find_permitted(tx, entry, projects.as_deref(), &id, call_hooks.as_deref())?;
                 let act = Act {
                     operation,
                     catalog: registry::catalog(),
-                    entry: &job_entry,
+                    entry: entry,
                     key: &key,
                     object,
                     actor: &actor,
                     actor_kind,
                     body: &body,
                 };
-                let answer = job_entry.kind().run_action(tx, act)?;
+                let answer = entry.kind().run_action(tx, act)?;
                 // An action's response need not be the object, so the object is read again for the check.
                 if let (Some(call_hooks), Some(object)) = (&call_hooks, tx.get(&id)?) {
                     call_hooks.changed(&object)?;
                 }
                 Ok(answer)
             });
-            self.rest_run(&entry, None, job).await
+            self.rest_run(entry, None, job).await
         })
     }
 }

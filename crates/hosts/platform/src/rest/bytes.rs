@@ -18,7 +18,6 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_store_core::{DomainJob, NewObject, StoredObject, UnreadableRecord};
 use serde_json::{Map, json};
-use std::sync::Arc;
 
 /// The most bytes that a file can have.
 pub const MOST_FILE_BYTES: usize = 5 << 20;
@@ -53,14 +52,13 @@ impl Platform {
     ) -> Result<Json, PlatformError> {
         let entry = served(&TypeName::from(FILE))?;
         let (bytes, properties) = split(fields::members(body)?)?;
-        let properties = body::of_create(&entry, Some(project), Json::Object(properties))?;
+        let properties = body::of_create(entry, Some(project), Json::Object(properties))?;
         let given = WriteInput::plain(properties, Completeness::Whole, &caller.actor);
         let key = self.key.clone();
         let project = project.clone();
-        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
-            let id = new_id(job_entry.definition().id_prefix);
-            let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), &given)?;
+            let id = new_id(entry.definition().id_prefix);
+            let made = draft::create(tx, registry::catalog(), entry, &key, &id, Some(&project), &given)?;
             // The bytes are a separate object, written in the same transaction as the file.
             tx.insert(NewObject {
                 id: content_id(&id),
@@ -70,9 +68,9 @@ impl Platform {
                 keys: Vec::new(),
                 links: Vec::new(),
             })?;
-            Ok(json!({ "shown": representation(&job_entry, &made.object)? }))
+            Ok(json!({ "shown": representation(entry, &made.object)? }))
         });
-        let mut answer = self.rest_run(&entry, None, job).await?;
+        let mut answer = self.rest_run(entry, None, job).await?;
         Ok(answer["shown"].take())
     }
 
@@ -88,7 +86,7 @@ impl Platform {
     ) -> Result<FileBytes, PlatformError> {
         let entry = served(&TypeName::from(FILE))?;
         let reader = self.store.reader();
-        let found = reader.object(id).await?.filter(|object| is_visible(object, &entry, projects));
+        let found = reader.object(id).await?.filter(|object| is_visible(object, entry, projects));
         let file = Document::from_object(&found.ok_or_else(|| entry.not_found(id))?)?;
         let text = |name: &str| file.masked().get(name).and_then(Json::as_str).map(str::to_owned);
         let document = file.system.get(FILE_DOCUMENT).and_then(Json::as_str);

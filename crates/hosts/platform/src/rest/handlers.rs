@@ -2,7 +2,7 @@
 //! the hooks that check access again inside its transaction.
 
 use crate::body;
-use crate::call_hooks::with_hooks;
+use crate::call_hooks::{CallHooks, with_hooks};
 use crate::caller::Caller;
 use crate::definition::{RevealedSecrets, TypeEntry};
 use crate::deletion;
@@ -16,7 +16,7 @@ use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
 use formwork_core_model::{ClientToken, ErrorCode, Json, ProjectId, TypeName};
-use formwork_store_core::{DomainError, DomainJob, StoredObject};
+use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -55,33 +55,29 @@ impl Platform {
     ) -> BoxFuture<'a, Result<Made, PlatformError>> {
         Box::pin(async move {
             let entry = served(type_name)?;
-            let home = home(&entry, project)?;
-            let properties = body::of_create(&entry, home.as_ref(), body)?;
+            let home = home(entry, project)?;
+            let properties = body::of_create(entry, home.as_ref(), body)?;
             let given = WriteInput::plain(properties, Completeness::Whole, &caller.actor);
-            let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
+            let token = idempotency.map(|token| self.rest_token(token, entry, home.as_ref()));
             let key = self.key.clone();
-            let job_entry = Arc::clone(&entry);
             // The job's outcome is stored under the token, so secrets that are returned once must bypass it.
             let told = Arc::new(OnceLock::<RevealedSecrets>::new());
             let tell = Arc::clone(&told);
             let job: DomainJob = Box::new(move |tx| {
                 // Some types return an existing object, such as the actor with the same external id.
                 let existing = match &home {
-                    Some(project) => {
-                        job_entry.kind().find_existing(tx, project, given.properties.expose())?
-                    }
+                    Some(project) => entry.kind().find_existing(tx, project, given.properties.expose())?,
                     None => None,
                 };
                 if let Some(object) = existing {
-                    return Ok(json!(Made { shown: representation(&job_entry, &object)?, existed: true }));
+                    return Ok(json!(Made { shown: representation(entry, &object)?, existed: true }));
                 }
-                let id = new_id(job_entry.definition().id_prefix);
-                let made =
-                    draft::create(tx, registry::catalog(), &job_entry, &key, &id, home.as_ref(), &given)?;
+                let id = new_id(entry.definition().id_prefix);
+                let made = draft::create(tx, registry::catalog(), entry, &key, &id, home.as_ref(), &given)?;
                 tell.get_or_init(|| made.revealed);
-                Ok(json!(Made { shown: representation(&job_entry, &made.object)?, existed: false }))
+                Ok(json!(Made { shown: representation(entry, &made.object)?, existed: false }))
             });
-            let answer = self.rest_run(&entry, token, job).await?;
+            let answer = self.rest_run(entry, token, job).await?;
             // This is either this call's result, or the stored result of an earlier call of this function with the same
             // token.
             let mut made = Made::deserialize(answer)
@@ -106,8 +102,8 @@ impl Platform {
         let entry = served(type_name)?;
         let found = self.store.reader().object(id).await?;
         let object =
-            found.filter(|object| is_visible(object, &entry, projects)).ok_or_else(|| entry.not_found(id))?;
-        Ok(representation(&entry, &object)?)
+            found.filter(|object| is_visible(object, entry, projects)).ok_or_else(|| entry.not_found(id))?;
+        Ok(representation(entry, &object)?)
     }
 
     /// Changes the properties that the body names; `null` clears one. With `expected_version`, only if
@@ -126,32 +122,26 @@ impl Platform {
     ) -> BoxFuture<'a, Result<Json, PlatformError>> {
         Box::pin(async move {
             let entry = served(type_name)?;
-            let (properties, cleared) = body::of_update(&entry, body)?;
+            let (properties, cleared) = body::of_update(entry, body)?;
             let given = WriteInput::plain(properties, Completeness::Partial, &caller.actor);
             let key = self.key.clone();
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
-            let job_entry = Arc::clone(&entry);
             let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
-                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-                let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-                if let Some(call_hooks) = &call_hooks {
-                    call_hooks.found(&object)?;
-                }
+                let object = find_permitted(tx, entry, projects.as_deref(), &id, call_hooks.as_deref())?;
                 // The version is compared after the access check.
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                     return Err(DomainError::VersionConflict { id, expected, found: object.version });
                 }
-                let object =
-                    draft::update(tx, registry::catalog(), &job_entry, &key, object, &given, &cleared)?;
+                let object = draft::update(tx, registry::catalog(), entry, &key, object, &given, &cleared)?;
                 if let Some(call_hooks) = &call_hooks {
                     // Access must also hold for the changed object, or the whole transaction fails.
                     call_hooks.changed(&object)?;
                 }
-                representation(&job_entry, &object)
+                representation(entry, &object)
             });
-            self.rest_run(&entry, None, job).await
+            self.rest_run(entry, None, job).await
         })
     }
 
@@ -172,20 +162,17 @@ impl Platform {
             let key = self.key.clone();
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
-            let job_entry = Arc::clone(&entry);
             let call_hooks = self.call_hooks.clone();
             let job: DomainJob = Box::new(move |tx| {
-                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-                let object = found.ok_or(DomainError::NotFound { id })?;
+                let object = find_permitted(tx, entry, projects.as_deref(), &id, call_hooks.as_deref())?;
                 if let Some(call_hooks) = &call_hooks {
-                    call_hooks.found(&object)?;
                     // The caller must also be allowed to delete the objects that the delete cascades to.
                     call_hooks.along(&deletion::along(tx, &object, force)?)?;
                 }
                 deletion::delete(tx, &key, &object, force)?;
                 Ok(Json::Null)
             });
-            self.rest_run(&entry, None, job).await.map(drop)
+            self.rest_run(entry, None, job).await.map(drop)
         })
     }
 
@@ -210,9 +197,9 @@ impl Platform {
 }
 
 /// The type that a route serves.
-pub(super) fn served(type_name: &TypeName) -> Result<Arc<TypeEntry>, Refusal> {
+pub(super) fn served(type_name: &TypeName) -> Result<&'static TypeEntry, Refusal> {
     let missing = || Refusal::new(ErrorCode::ResourceNotFound, format!("No such type: {type_name}"));
-    registry::catalog().entry(type_name.as_str()).cloned().ok_or_else(missing)
+    registry::catalog().entry(type_name.as_str()).map(Arc::as_ref).ok_or_else(missing)
 }
 
 /// The project of a new object: `None` for a global type, and required for any other.
@@ -232,4 +219,21 @@ fn home(entry: &TypeEntry, project: Option<&ProjectId>) -> Result<Option<Project
 pub(super) fn is_visible(object: &StoredObject, entry: &TypeEntry, projects: Option<&[ProjectId]>) -> bool {
     let in_reach = |projects: &[ProjectId]| object.project.as_ref().is_some_and(|own| projects.contains(own));
     object.type_name == entry.name() && (entry.is_global() || projects.is_none_or(in_reach))
+}
+
+/// The object that a write is about. The access decision is checked again here, in the transaction, against the stored
+/// object.
+pub(super) fn find_permitted(
+    tx: &mut dyn DomainTx,
+    entry: &TypeEntry,
+    projects: Option<&[ProjectId]>,
+    id: &str,
+    call_hooks: Option<&dyn CallHooks>,
+) -> Result<StoredObject, DomainError> {
+    let object = tx.get(id)?.filter(|object| is_visible(object, entry, projects));
+    let object = object.ok_or_else(|| DomainError::NotFound { id: id.to_owned() })?;
+    if let Some(call_hooks) = call_hooks {
+        call_hooks.found(&object)?;
+    }
+    Ok(object)
 }

@@ -61,7 +61,7 @@ impl Platform {
                 let message = format!("`limit` must be between 1 and {MOST}");
                 return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
             }
-            let (projects, linked, tests) = narrowed(&entry, &query)?;
+            let (projects, linked, tests) = narrowed(entry, &query)?;
             let projects = if entry.is_global() { None } else { projects };
             // The store would read an empty list as all projects.
             if projects.as_ref().is_some_and(Vec::is_empty) {
@@ -75,13 +75,13 @@ impl Platform {
                 offset: query.offset,
             };
             if !entry.kind().newest_first() {
-                return self.page_of(&entry, of_store, &tests, may_see).await;
+                return self.page_of(entry, of_store, &tests, may_see).await;
             }
             // The store pages from the oldest, so the total is read first, and the window is counted from the end.
             let first = ListQuery { limit: 1, offset: 0, ..of_store.clone() };
-            let end = self.page_of(&entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
+            let end = self.page_of(entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
             let offset = end.saturating_sub(limit);
-            let mut page = self.page_of(&entry, ListQuery { offset, ..of_store }, &tests, may_see).await?;
+            let mut page = self.page_of(entry, ListQuery { offset, ..of_store }, &tests, may_see).await?;
             page.items.truncate(end - offset);
             page.items.reverse();
             Ok(page)
@@ -102,10 +102,10 @@ impl Platform {
     ) -> Result<Page<Json>, PlatformError> {
         let entry = served(&TypeName::from(listed.type_name))?;
         if listed.as_tree {
-            return self.page_of_tree(&entry, listed, item, limit, offset, may_see).await;
+            return self.page_of_tree(entry, listed, item, limit, offset, may_see).await;
         }
         let of_store = referrers(listed.type_name, listed.field, item).page(limit, offset);
-        self.page_of(&entry, of_store, &[], may_see).await
+        self.page_of(entry, of_store, &[], may_see).await
     }
 
     /// Reads a page in its REST form. With tests or an access filter, all objects of the query are scanned.

@@ -16,7 +16,6 @@ use crate::view::representation;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
 use formwork_store_core::{DomainError, DomainJob, DomainTx};
 use serde_json::json;
-use std::sync::Arc;
 
 const TYPE: &str = "project_price";
 /// How many prices one request sets.
@@ -41,7 +40,7 @@ impl Platform {
         let entry = served(&TypeName::from(TYPE))?;
         let given = prices.into_iter().map(|price| {
             Ok(WriteInput::plain(
-                body::of_create(&entry, Some(project), price)?,
+                body::of_create(entry, Some(project), price)?,
                 Completeness::Whole,
                 &caller.actor,
             ))
@@ -50,24 +49,21 @@ impl Platform {
         let given = given.collect::<Result<Vec<_>, Refusal>>()?;
         let key = self.key.clone();
         let project = project.clone();
-        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let set = given.iter().map(|given| {
-                let id = new_id(job_entry.definition().id_prefix);
-                let object = match existing(tx, &job_entry, &project, given)? {
-                    Some(object) => {
-                        draft::update(tx, registry::catalog(), &job_entry, &key, object, given, &[])?
-                    }
+                let id = new_id(entry.definition().id_prefix);
+                let object = match existing(tx, entry, &project, given)? {
+                    Some(object) => draft::update(tx, registry::catalog(), entry, &key, object, given, &[])?,
                     None => {
-                        draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), given)?
+                        draft::create(tx, registry::catalog(), entry, &key, &id, Some(&project), given)?
                             .object
                     }
                 };
-                representation(&job_entry, &object)
+                representation(entry, &object)
             });
             Ok(json!(set.collect::<Result<Vec<_>, DomainError>>()?))
         });
-        match self.rest_run(&entry, None, job).await? {
+        match self.rest_run(entry, None, job).await? {
             Json::Array(shown) => Ok(shown),
             _ => Ok(Vec::new()),
         }
