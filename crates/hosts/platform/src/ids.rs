@@ -8,7 +8,7 @@ const LENGTH: usize = 16;
 const UNBIASED: u8 = 248;
 
 /// A new id with this prefix.
-pub(crate) fn new_id(prefix: &str) -> String {
+pub fn new_id(prefix: &str) -> String {
     let mut id = format!("{prefix}_");
     let whole = id.len() + LENGTH;
     while id.len() < whole {

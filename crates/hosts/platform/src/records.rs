@@ -6,22 +6,15 @@ use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::properties::Completeness;
 use crate::registry;
-use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
 
+pub use crate::ids::new_id;
+pub use crate::json_logic::{is_true, text as text_of};
 pub use crate::marks::{PAUSED, PURGED, RUNNING, UNFINISHED, marked};
-
-/// A new id with this prefix.
-pub fn new_id(prefix: &str) -> String {
-    crate::ids::new_id(prefix)
-}
-
-/// Formats a time as the routes do.
-pub fn iso(moment: Timestamp) -> String {
-    crate::view::iso(moment)
-}
+pub use crate::view::iso;
 
 /// The object as the routes show it.
 pub fn shown(object: &StoredObject) -> Result<Json, DomainError> {
@@ -121,16 +114,6 @@ pub fn evaluate_in_run(logic: &Json, data: &Json) -> Result<Json, String> {
 /// As for [`evaluate`].
 pub fn evaluate_mapping(mapping: &Json, data: &Json, is_in_run: bool) -> Result<Json, String> {
     crate::json_logic::map(mapping, data, is_in_run).map_err(|error| error.to_string())
-}
-
-/// Whether a value is true in JSON Logic.
-pub fn is_true(value: &Json) -> bool {
-    crate::json_logic::is_true(value)
-}
-
-/// A value as a string, as JSON Logic converts it.
-pub fn text_of(value: &Json) -> String {
-    crate::json_logic::text(value)
 }
 
 /// The variables that a JSON Logic expression reads.

@@ -88,7 +88,7 @@ pub(crate) fn shown(catalog: &PlatformCatalog, object: &StoredObject) -> Result<
 }
 
 /// Formats a time as ISO 8601 in UTC, with milliseconds.
-pub(crate) fn iso(moment: Timestamp) -> String {
+pub fn iso(moment: Timestamp) -> String {
     let moment = jiff::Timestamp::from_millisecond(moment.0).unwrap_or(jiff::Timestamp::MAX);
     moment.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
 }

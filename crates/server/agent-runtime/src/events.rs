@@ -1,7 +1,7 @@
 //! Events, which webhooks deliver.
 
 use crate::exceptions::{self, Occurrence};
-use crate::{Result, Tx};
+use crate::{Record, Result, Tx};
 use formwork_model::{Json, ProjectId};
 use formwork_platform::work;
 
@@ -37,4 +37,12 @@ pub(crate) fn raise(tx: &mut Tx<'_>, project: &ProjectId, occurrence: Occurrence
     let resource_type = exceptions::TYPE;
     let data = serde_json::json!({ "exception": crate::listing::shown(&new) });
     emit(tx, &Event { project, name: "exceptions.created", resource_type, resource_id: &new.id, data })
+}
+
+/// Emits an event whose subject is this record.
+pub(crate) fn emit_about(tx: &mut Tx<'_>, record: &Record, name: &str, data: Json) -> Result<()> {
+    let project = &record.project;
+    let resource_type = &*record.type_name;
+    let resource_id = &*record.id;
+    emit(tx, &Event { project, name, resource_type, resource_id, data })
 }

@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
 /// Whether a value is truthy. Null, false, 0, and empty strings, lists and objects are not.
-pub(crate) fn is_true(value: &Json) -> bool {
+pub fn is_true(value: &Json) -> bool {
     match value {
         Json::Null => false,
         Json::Bool(flag) => *flag,
@@ -57,7 +57,7 @@ pub(super) fn calculated(number: f64) -> Result<Json, Fault> {
 }
 
 /// A value as a string. The items of a list are joined by commas, and an object is written as JSON.
-pub(crate) fn text(value: &Json) -> String {
+pub fn text(value: &Json) -> String {
     match value {
         Json::String(text) => text.clone(),
         Json::Number(number) if number.is_f64() => written(number.as_f64().unwrap_or_default()),

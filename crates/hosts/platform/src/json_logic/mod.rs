@@ -9,7 +9,7 @@ mod guard;
 mod operators;
 mod paths;
 
-pub(crate) use coerce::{is_true, text};
+pub use coerce::{is_true, text};
 pub(crate) use guard::{evaluate, holds, inexact_literal, map};
 
 use crate::findings::Findings;

@@ -6,7 +6,7 @@
 use super::afterwards::{EndState, Unfulfilled, interrupted};
 use super::state::State;
 use super::{messages, thread, unfinished};
-use crate::events::{self, Event};
+use crate::events;
 use crate::models::as_text;
 use crate::usage::{self, Attribution, ModelUse};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
@@ -257,9 +257,7 @@ impl Closing {
             members.shift_remove("input");
         }
         let name = format!("agents.generation.{}", as_text(&json!(self.status)));
-        let project = &closed.project;
-        let resource_id = closed.id.as_str();
-        events::emit(tx, &Event { project, name: &name, resource_type: GENERATION, resource_id, data })
+        events::emit_about(tx, &closed, &name, data)
     }
 }
 

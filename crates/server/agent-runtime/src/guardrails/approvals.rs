@@ -1,7 +1,7 @@
 //! The record of an approval, and how one is filed. An approval holds a tool call, a node or a transition until a
 //! person decides on it, which the top-level module `approvals` handles.
 
-use crate::events::{self, Event};
+use crate::events;
 use crate::{Record, Result, Tx};
 use formwork_model::{ActorId, Json, ProjectId, Timestamp};
 use formwork_platform::records::{PAUSED, iso, new_id};
@@ -251,9 +251,5 @@ pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) ->
 
 /// Emits the event `approvals.<what>`.
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
-    let name = format!("approvals.{what}");
-    let data = json!({ "approval": approval.shown()? });
-    let project = &approval.project;
-    let resource_id = approval.id.as_str();
-    events::emit(tx, &Event { project, name: &name, resource_type: APPROVAL, resource_id, data })
+    events::emit_about(tx, approval, &format!("approvals.{what}"), json!({ "approval": approval.shown()? }))
 }

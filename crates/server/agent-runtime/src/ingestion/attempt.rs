@@ -3,7 +3,7 @@
 //! Ingestion turns an uploaded file into the text of a document.
 
 use super::Pages;
-use crate::events::{Event, emit};
+use crate::events::emit_about;
 use crate::listing::query;
 use crate::whole::Whole;
 use crate::{Code, Error, Record, Result, Runtime, StoredCaller, Tx};
@@ -136,12 +136,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         members.shift_remove("content");
     }
     data["chunk_count"] = json!(tx.raw.list(&chunks_of(document))?.total);
-    let project = &document.project;
-    let resource_id = document.id.as_str();
-    for name in names {
-        emit(tx, &Event { project, name, resource_type: "document", resource_id, data: data.clone() })?;
-    }
-    Ok(())
+    names.iter().try_for_each(|name| emit_about(tx, document, name, data.clone()))
 }
 
 /// A query for counting the chunks of a document.

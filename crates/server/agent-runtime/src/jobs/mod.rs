@@ -26,7 +26,6 @@ pub(crate) use runs::{approval_decided as wake_run, go_on as continue_run};
 pub use worker::send_due_deliveries;
 pub(crate) use worker::serve;
 
-use crate::events::{Event, emit};
 use crate::route::Route;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
 use formwork_model::{InstanceKey, Json, ProjectId};
@@ -49,14 +48,6 @@ pub(crate) fn routes() -> Vec<Route> {
         examples::routes(),
     ];
     topics.into_iter().flatten().collect()
-}
-
-/// Emits an event whose subject is this record.
-fn emit_about(tx: &mut Tx<'_>, record: &Record, name: &str, data: Json) -> Result<()> {
-    let project = &record.project;
-    let resource_type = &*record.type_name;
-    let resource_id = &*record.id;
-    emit(tx, &Event { project, name, resource_type, resource_id, data })
 }
 
 /// Sets members of a record's system part.

@@ -9,7 +9,8 @@ pub(super) use record::EvalRunFacts;
 
 use super::lease::Lease;
 use super::worker::wait_for_work;
-use super::{derived_id, emit_about, one_deeper, schema, set, starter};
+use super::{derived_id, one_deeper, schema, set, starter};
+use crate::events::emit_about;
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
