@@ -1,7 +1,7 @@
 //! Deleting an object: which dependents block the delete, are deleted with it, or lose their reference to it. Each type
 //! declares its dependents as data.
 
-use crate::definition::{DependentRule, Dependents, TypeEntry};
+use crate::definition::{DependentRule, Dependents, Env, TypeEntry};
 use crate::document::Document;
 use crate::findings::Refusal;
 use crate::in_use;
@@ -45,7 +45,7 @@ pub(crate) fn delete(
     for dependents in entry.dependents() {
         match dependents.rule {
             DependentRule::Detach => for_each(tx, dependents, object, &mut |tx, field, dependent| {
-                rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
+                rewrite(tx, Env::new(key), dependent, |document| clear(document, field)).map(drop)
             })?,
             DependentRule::Unbind => {
                 for_each(tx, dependents, object, &mut |tx, _, agent| unbind(tx, key, agent, &object.id))?;
@@ -59,7 +59,7 @@ pub(crate) fn delete(
     // The object goes before those that it owns, because it may block their deletion as a dependent.
     tx.delete(&object.id)?;
     entry.kind().clean_up_after_delete(tx, object)?;
-    crate::observer::deleted(tx, registry::catalog(), key, object)?;
+    crate::observer::deleted(tx, Env::new(key), object)?;
     delete_owned(tx, key, entry, object, force)
 }
 
@@ -363,7 +363,7 @@ fn unbind(
     let reseal = |document: &mut Document| {
         *document = Document::seal(key, &agent.id, &properties, &secrets, document.system.clone());
     };
-    rewrite(tx, registry::catalog(), key, agent, reseal).map(drop)
+    rewrite(tx, Env::new(key), agent, reseal).map(drop)
 }
 
 /// The objects of a type that depend on `object` through `field`.

@@ -3,7 +3,7 @@
 //! Create and update, from a formation and over REST, all pass through here, so that what one refuses the other
 //! refuses.
 
-use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, WriteContext};
+use crate::definition::{Env, LABEL, RevealedSecrets, TypeEntry, WriteContext};
 use crate::document::{Document, OpenedDocument, cannot_be_opened, effective};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
@@ -13,8 +13,7 @@ use crate::references;
 use crate::signing;
 use crate::versions::{self, VersionedWrite};
 use formwork_core_model::{
-    ActorId, ErrorCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, as_text, mask,
-    same,
+    ActorId, ErrorCode, ImmutableRule, Json, Path, ProjectId, Segment, TypeRules, as_text, mask, same,
 };
 use formwork_secret::Secret;
 use formwork_store_core::{
@@ -54,9 +53,8 @@ impl WriteInput {
 
 /// The properties as they will be, in the clear.
 struct Draft<'a> {
-    catalog: &'a PlatformCatalog,
+    env: Env<'a>,
     entry: &'a TypeEntry,
-    key: &'a InstanceKey,
     id: &'a str,
     /// Where it lives; global objects live in none.
     home: Option<&'a ProjectId>,
@@ -76,26 +74,21 @@ pub(crate) struct CreatedObject {
 /// A refusal, a taken key, or a fault of the store.
 pub(crate) fn create(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
+    env: Env<'_>,
     entry: &TypeEntry,
-    key: &InstanceKey,
     id: &str,
     home: Option<&ProjectId>,
     given: &WriteInput,
 ) -> Result<CreatedObject, DomainError> {
-    let CreatedObject { object, revealed } = insert(tx, catalog, entry, key, id, home, given)?;
-    Ok(CreatedObject {
-        object: catalog.observer().created(tx, catalog, key, object, &given.actor)?,
-        revealed,
-    })
+    let CreatedObject { object, revealed } = insert(tx, env, entry, id, home, given)?;
+    Ok(CreatedObject { object: env.catalog.observer().created(tx, env, object, &given.actor)?, revealed })
 }
 
 /// A [`create`] without its events.
 pub(crate) fn insert(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
+    env: Env<'_>,
     entry: &TypeEntry,
-    key: &InstanceKey,
     id: &str,
     home: Option<&ProjectId>,
     given: &WriteInput,
@@ -103,7 +96,7 @@ pub(crate) fn insert(
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);
-    let draft = Draft::new(catalog, entry, key, id, home, properties, secrets)?;
+    let draft = Draft::new(env, entry, id, home, properties, secrets)?;
     // A new object has no earlier properties, hence `None` here and below.
     draft.validate(tx, given, None)?;
     let mut system = Map::new();
@@ -131,9 +124,8 @@ pub(crate) fn insert(
 /// A refusal, a version conflict, a taken key, or a fault of the store.
 pub(crate) fn update(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
+    env: Env<'_>,
     entry: &TypeEntry,
-    key: &InstanceKey,
     object: StoredObject,
     given: &WriteInput,
     removed: &[String],
@@ -147,9 +139,9 @@ pub(crate) fn update(
     refuse_masks(&stored, given)?;
     // Required properties are checked later, once the stored ones are merged in.
     check_given(entry, given, Completeness::Partial)?;
-    let before = stored.open(key, &object.id);
+    let before = stored.open(env.key, &object.id);
     let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
-    let draft = Draft::new(catalog, entry, key, &object.id, home.as_ref(), properties, secrets)?;
+    let draft = Draft::new(env, entry, &object.id, home.as_ref(), properties, secrets)?;
     draft.validate(tx, given, Some(&before))?;
     // A secret that could not be decrypted cannot be compared, so the object counts as changed.
     if before.shut.is_empty() && draft.is_same_as(&before) {
@@ -175,7 +167,7 @@ pub(crate) fn update(
         links,
     };
     let changed = tx.update(change).map_err(conflict)?;
-    catalog.observer().changed(tx, catalog, key, &object, &changed)?;
+    env.catalog.observer().changed(tx, env, &object, &changed)?;
     Ok(changed)
 }
 
@@ -377,9 +369,8 @@ impl<'a> Draft<'a> {
     /// Builds a draft whose secrets are the given paths and the type's own credentials. Refuses a secret in a property
     /// that must stay unencrypted.
     fn new(
-        catalog: &'a PlatformCatalog,
+        env: Env<'a>,
         entry: &'a TypeEntry,
-        key: &'a InstanceKey,
         id: &'a str,
         home: Option<&'a ProjectId>,
         properties: Secret<Json>,
@@ -393,7 +384,7 @@ impl<'a> Draft<'a> {
         }
         secrets.extend(entry.secret_places(Node::Plain(properties.expose())));
         let secrets = effective(properties.expose(), secrets);
-        Ok(Self { catalog, entry, key, id, home, properties, secrets })
+        Ok(Self { env, entry, id, home, properties, secrets })
     }
 
     /// Validates the draft. Messages quote values, so secrets are redacted from a refusal.
@@ -463,7 +454,7 @@ impl<'a> Draft<'a> {
     /// Other ids may dangle: a memory can be deleted while an agent refers to it.
     fn resolve(&self, tx: &mut dyn DomainTx, is_named: impl Fn(&str) -> bool) -> Result<(), DomainError> {
         for reference in self.entry.references(self.properties.expose()) {
-            let target = self.catalog.require(reference.type_name.as_str())?;
+            let target = self.env.catalog.require(reference.type_name.as_str())?;
             let home = if target.is_global() { None } else { self.home };
             if is_named(reference.property()) && references::resolve(tx, home, &reference)?.is_none() {
                 let usual = reference.missing(target.definition().noun);
@@ -492,7 +483,7 @@ impl<'a> Draft<'a> {
         // The version comes first, because the mark against a pause records its number.
         if let Some(versions) = self.entry.kind().describe_versions() {
             let written = VersionedWrite {
-                key: self.key,
+                key: self.env.key,
                 id: self.id,
                 project,
                 actor,
@@ -503,8 +494,7 @@ impl<'a> Draft<'a> {
             versions::add(tx, versions, &written, system)?;
         }
         let mut context = WriteContext {
-            catalog: self.catalog,
-            key: self.key,
+            env: self.env,
             id: self.id,
             project,
             actor,
@@ -537,7 +527,7 @@ impl<'a> Draft<'a> {
     fn into_parts(self, system: Map<String, Json>) -> (Document, Vec<UniqueKey>, Vec<Link>) {
         let keys = self.entry.kind().build_unique_keys(self.properties.expose());
         let links = self.entry.links(self.properties.expose(), &system);
-        let document = Document::seal(self.key, self.id, &self.properties, &self.secrets, system);
+        let document = Document::seal(self.env.key, self.id, &self.properties, &self.secrets, system);
         (document, keys, links)
     }
 }

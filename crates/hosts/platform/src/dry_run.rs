@@ -2,7 +2,7 @@
 //!
 //! The calls run the code of the real ones, so a plan needs no copy of any type's rules.
 
-use crate::definition::{DependentRule, TypeEntry};
+use crate::definition::{DependentRule, Env, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
@@ -132,15 +132,8 @@ impl DryRun<'_> {
         let entry = entry_of(type_name)?;
         let given = self.given(write, Completeness::Whole);
         let id = new_id(entry.definition().id_prefix);
-        let made = draft::create(
-            &mut self.tx,
-            registry::catalog(),
-            entry,
-            self.key,
-            &id,
-            entry.home(self.project),
-            &given,
-        );
+        let made =
+            draft::create(&mut self.tx, Env::new(self.key), entry, &id, entry.home(self.project), &given);
         self.written(entry, made.map(|made| made.object))
     }
 
@@ -155,9 +148,7 @@ impl DryRun<'_> {
         let removed = std::mem::take(&mut write.removed);
         let given = self.given(write, Completeness::Partial);
         let updated = match self.own_object(entry, id)? {
-            Some(object) => {
-                draft::update(&mut self.tx, registry::catalog(), entry, self.key, object, &given, &removed)
-            }
+            Some(object) => draft::update(&mut self.tx, Env::new(self.key), entry, object, &given, &removed),
             None => Err(DomainError::NotFound { id: id.to_owned() }),
         };
         self.written(entry, updated)

@@ -17,7 +17,7 @@
 //! 5. `registry`, which lists the types and builds the catalogue.
 //! 6. `deletion`, and the entry points: `plugin`, `rest`, `records`, `work`, `ingested` and `migration`.
 //!
-//! Layers 3 and 4 look up other types in a catalogue that their caller passes in.
+//! Layers 3 and 4 look up other types in the catalogue of the [`Env`] that their caller passes in.
 //!
 //! # Terms
 //!
@@ -81,7 +81,7 @@ pub mod work;
 pub use call_hooks::CallHooks;
 pub use caller::{Caller, CallerKind};
 pub use credentials::{policy_document, shown_properties};
-pub use definition::PlatformCatalog;
+pub use definition::{Env, PlatformCatalog};
 pub use deletion_rules::PlatformDeletionRules;
 pub use dry_run::{DryRun, DryRunError, DryRunObject, DryRunWrite, Objection, Referrer};
 pub use platform::Platform;

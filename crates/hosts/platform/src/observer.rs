@@ -1,9 +1,9 @@
 //! The reactions to a write: a task starts, wakes or ends its work, and other objects emit their events.
 
 use crate::automation::lifecycle;
-use crate::definition::{PlatformCatalog, WriteObserver};
+use crate::definition::{Env, WriteObserver};
 use crate::types::task::{self, Mover};
-use formwork_core_model::{ActorId, InstanceKey};
+use formwork_core_model::ActorId;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 
 pub(crate) struct Observer;
@@ -13,22 +13,14 @@ impl WriteObserver for Observer {
     fn created(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         object: StoredObject,
         actor: &ActorId,
     ) -> Result<StoredObject, DomainError> {
         if object.type_name == "task" {
-            return task::place(
-                tx,
-                catalog,
-                key,
-                &object,
-                None,
-                &Mover::without_runtime(None, actor, &object),
-            );
+            return task::place(tx, env, &object, None, &Mover::without_runtime(None, actor, &object));
         }
-        lifecycle::created(tx, catalog, key, &object)?;
+        lifecycle::created(tx, env, &object)?;
         Ok(object)
     }
 
@@ -36,8 +28,7 @@ impl WriteObserver for Observer {
     fn changed(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         before: &StoredObject,
         after: &StoredObject,
     ) -> Result<(), DomainError> {
@@ -47,20 +38,15 @@ impl WriteObserver for Observer {
         {
             return task::wake_those_awaiting(tx, &after.id);
         }
-        lifecycle::changed(tx, catalog, key, before, after)
+        lifecycle::changed(tx, env, before, after)
     }
 }
 
 /// Ends a deleted task's work, wakes the task that waited for a deleted run, or emits the deletion event.
-pub(crate) fn deleted(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    object: &StoredObject,
-) -> Result<(), DomainError> {
+pub(crate) fn deleted(tx: &mut dyn DomainTx, env: Env<'_>, object: &StoredObject) -> Result<(), DomainError> {
     match object.type_name.as_str() {
-        "task" => task::abandon(tx, catalog, key, object),
+        "task" => task::abandon(tx, env, object),
         "orchestration_run" => task::wake_those_awaiting(tx, &object.id),
-        _ => lifecycle::deleted(tx, catalog, key, object),
+        _ => lifecycle::deleted(tx, env, object),
     }
 }

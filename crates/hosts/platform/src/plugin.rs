@@ -2,7 +2,7 @@
 //! fence rejects a caller that has lost its stack's lease, and the idempotency token makes a repeated call return
 //! the first one's outcome.
 
-use crate::definition::TypeEntry;
+use crate::definition::{Env, TypeEntry};
 use crate::deletion::{self, blocked};
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
@@ -10,7 +10,6 @@ use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
-use crate::registry;
 use crate::view::View;
 use async_trait::async_trait;
 use formwork_core_model::{ErrorCode, Json, NativeId, OperationErrorCode, TypeName};
@@ -67,7 +66,7 @@ impl ResourcePlugin for Platform {
             let id = new_id(entry.definition().id_prefix);
             let home = entry.home(&project);
             // Secrets that are returned once, in `made.revealed`, are dropped: only REST returns them.
-            let made = draft::create(tx, registry::catalog(), entry, &key, &id, home, &given)?;
+            let made = draft::create(tx, Env::new(&key), entry, &id, home, &given)?;
             Ok(json!(View::from_object(entry, &key, &made.object)?))
         });
         self.call(context, operation, entry, job).await
@@ -120,7 +119,7 @@ impl ResourcePlugin for Platform {
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| entry.owns(object, &project));
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
-            let object = draft::update(tx, registry::catalog(), entry, &key, object, &given, &removed)?;
+            let object = draft::update(tx, Env::new(&key), entry, object, &given, &removed)?;
             Ok(json!(View::from_object(entry, &key, &object)?))
         });
         self.call(context, operation, entry, job).await

@@ -1,6 +1,7 @@
 //! Reading and writing the platform's objects inside a transaction of the agent runtime. The caller has checked
 //! permissions; the rules of each type are applied here.
 
+use crate::definition::Env;
 use crate::deletion;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
@@ -14,6 +15,7 @@ use serde_json::Map;
 pub use crate::ids::new_id;
 pub use crate::json_logic::{is_true, text as text_of};
 pub use crate::marks::{PAUSED, PURGED, RUNNING, UNFINISHED, marked};
+pub use crate::types::session::end_reply;
 pub use crate::view::iso;
 
 /// The object as the routes show it.
@@ -45,7 +47,7 @@ pub fn create(
     let entry = registry::catalog().require(type_name)?;
     let id = id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
     let given = WriteInput::plain(properties, Completeness::Whole, actor);
-    Ok(draft::create(tx, registry::catalog(), entry, key, &id, entry.home(project), &given)?.object)
+    Ok(draft::create(tx, Env::new(key), entry, &id, entry.home(project), &given)?.object)
 }
 
 /// Changes the named properties, with all rules of the type. Null clears one.
@@ -58,7 +60,7 @@ pub fn update(
 ) -> Result<StoredObject, DomainError> {
     let entry = registry::catalog().require(&object.type_name)?;
     let given = WriteInput::plain(properties, Completeness::Partial, actor);
-    draft::update(tx, registry::catalog(), entry, key, object, &given, &[])
+    draft::update(tx, Env::new(key), entry, object, &given, &[])
 }
 
 /// Changes the stored properties and the system part without asking the type's rules. Keys and links follow.
@@ -68,7 +70,7 @@ pub fn rewrite(
     object: &StoredObject,
     change: impl FnOnce(&mut Json, &mut Map<String, Json>),
 ) -> Result<StoredObject, DomainError> {
-    crate::rewrite::rewrite(tx, registry::catalog(), key, object, |document| {
+    crate::rewrite::rewrite(tx, Env::new(key), object, |document| {
         change(&mut document.properties, &mut document.system);
     })
 }
@@ -81,15 +83,6 @@ pub fn delete(
     force: bool,
 ) -> Result<(), DomainError> {
     deletion::delete(tx, key, object, force)
-}
-
-/// Clears `generating_at` of the session that waits for this generation, which has ended or paused.
-pub fn end_reply(
-    tx: &mut dyn DomainTx,
-    key: &InstanceKey,
-    generation: &StoredObject,
-) -> Result<(), DomainError> {
-    crate::types::session::end_reply(tx, registry::catalog(), key, generation)
 }
 
 /// The value of a JSON Logic expression, within a bounded cost.
@@ -133,5 +126,5 @@ pub fn append_message(
     text: &str,
     about: Map<String, Json>,
 ) -> Result<StoredObject, DomainError> {
-    crate::types::message::append_message(tx, registry::catalog(), key, conversation_id, text, about)
+    crate::types::message::append_message(tx, Env::new(key), conversation_id, text, about)
 }

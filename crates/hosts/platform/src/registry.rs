@@ -1,7 +1,7 @@
 //! The list of the platform's types, and the catalogue that is built from it. It is static, so that a
 //! template is validated offline.
 
-use crate::definition::{PlatformCatalog, PlatformType, TypeEntry};
+use crate::definition::{Env, PlatformCatalog, PlatformType, TypeEntry};
 use crate::observer::Observer;
 use crate::types::{
     actor, agent, ai_provider, api_key, approval, chat, conversation, dataset, dataset_item, document, eval,
@@ -9,6 +9,7 @@ use crate::types::{
     policy, project_price, quota, secret, session, task, tool, trace, trigger, trigger_firing, version,
     webhook, webhook_delivery, workflow,
 };
+use formwork_core_model::InstanceKey;
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
@@ -68,6 +69,13 @@ static ACTIONS: LazyLock<BTreeSet<String>> = LazyLock::new(|| tool::callable_act
 /// The catalogue of all types.
 pub(crate) fn catalog() -> &'static Arc<PlatformCatalog> {
     &CATALOG
+}
+
+impl<'a> Env<'a> {
+    /// With all of the platform's types.
+    pub fn new(key: &'a InstanceKey) -> Self {
+        Self { catalog: catalog(), key }
+    }
 }
 
 /// The catalogue's entry for `tool`. It is looked up on use, because `Agent` is itself part of the catalogue.

@@ -1,9 +1,9 @@
 //! Purges the content of generations and traces that are older than their project's retention period.
 
+use crate::definition::Env;
 use crate::failure::JobFailure;
 use crate::platform::Platform;
 use crate::project::{self, ProjectSettings};
-use crate::registry;
 use crate::rest::PlatformError;
 use crate::types::reported::{PURGED_AT_ONCE, REPORTED, purge_before};
 use formwork_core_model::{ProjectId, Timestamp};
@@ -55,15 +55,7 @@ impl Platform {
                 let key = self.key.clone();
                 let project = project.clone();
                 let job: DomainJob = Box::new(move |tx| {
-                    Ok(json!(purge_before(
-                        tx,
-                        registry::catalog(),
-                        &key,
-                        type_name,
-                        content,
-                        &project,
-                        before
-                    )?))
+                    Ok(json!(purge_before(tx, Env::new(&key), type_name, content, &project, before)?))
                 });
                 let answer = self.store.domain(None, None, job).await;
                 let answer = answer.map_err(|failure| JobFailure::from_failure(failure, None))?;

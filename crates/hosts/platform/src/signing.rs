@@ -17,7 +17,9 @@ pub(crate) const SEALED: &str = "signing_secret";
 /// Generates an object's signing secret, stores it encrypted, and adds it to the response.
 pub(crate) fn mint(context: &mut WriteContext<'_>) {
     let secret = generate();
-    context.system.insert(SEALED.to_owned(), Document::seal_text(context.key, context.id, SEALED, &secret));
+    context
+        .system
+        .insert(SEALED.to_owned(), Document::seal_text(context.env.key, context.id, SEALED, &secret));
     context.reveal(SIGNING_SECRET, secret);
 }
 
@@ -29,7 +31,7 @@ fn generate() -> Secret<String> {
 pub(crate) fn read(act: &Act<'_>) -> Result<Json, DomainError> {
     let document = Document::from_object(&act.object)?;
     let Some(sealed) = document.system.get(SEALED) else { return Err(none(act).into()) };
-    let secret = Document::open_text(act.key, &act.object.id, SEALED, sealed);
+    let secret = Document::open_text(act.env.key, &act.object.id, SEALED, sealed);
     let secret = secret.ok_or_else(|| shut(act))?;
     Ok(json!({ SIGNING_SECRET: secret.expose() }))
 }
@@ -40,8 +42,8 @@ pub(crate) fn rotate(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, Domai
         return Err(none(act).into());
     }
     let secret = generate();
-    let sealed = Document::seal_text(act.key, &act.object.id, SEALED, &secret);
-    let object = rewrite(tx, act.catalog, act.key, &act.object, |document| {
+    let sealed = Document::seal_text(act.env.key, &act.object.id, SEALED, &secret);
+    let object = rewrite(tx, act.env, &act.object, |document| {
         document.system.insert(SEALED.to_owned(), sealed);
     })?;
     let mut shown = representation(act.entry, &object)?;

@@ -100,7 +100,7 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
     // Null removes a tag.
     let tags: Map<_, _> = tags.into_iter().filter(|(_, value)| !value.is_null()).collect();
     let given = WriteInput::plain(json!({ TAGS: tags }), Completeness::Partial, act.actor);
-    let object = draft::update(tx, act.catalog, act.entry, act.key, act.object.clone(), &given, &[])?;
+    let object = draft::update(tx, act.env, act.entry, act.object.clone(), &given, &[])?;
     Ok(Json::Object(masked_tags(&Document::from_object(&object)?)))
 }
 

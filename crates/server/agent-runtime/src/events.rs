@@ -24,7 +24,7 @@ pub struct Event<'a> {
 pub fn emit(tx: &mut Tx<'_>, event: &Event<'_>) -> Result<()> {
     let Event { project, name, resource_type, resource_id, data } = event;
     // Wake the worker only if the event has queued work.
-    if work::emit(tx.raw, tx.key, &work::Event { project, name, resource_type, resource_id, data })? > 0 {
+    if work::emit(tx.raw, tx.env, &work::Event { project, name, resource_type, resource_id, data })? > 0 {
         tx.wake();
     }
     // An event that reports a failure also creates an exception, a record that a person must resolve.

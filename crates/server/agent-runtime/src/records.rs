@@ -2,8 +2,8 @@
 //! part.
 
 use crate::{Error, Permit, Result, Runtime};
-use formwork_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp};
-use formwork_platform::{ProjectSettings, records};
+use formwork_model::{ActorId, ErrorCode, Json, ProjectId, Sealed, Secret, Timestamp};
+use formwork_platform::{Env, ProjectSettings, records};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
 use serde::de::DeserializeOwned;
 use serde_json::Map;
@@ -106,8 +106,8 @@ fn written(object: StoredObject) -> Result<Record> {
 pub struct Tx<'t> {
     /// The objects, for types that the platform does not know.
     pub raw: &'t mut dyn DomainTx,
-    /// The key that secrets are encrypted with.
-    pub key: &'t InstanceKey,
+    /// What the platform's writes need besides `raw`.
+    pub env: Env<'t>,
     wakes: bool,
 }
 
@@ -136,12 +136,12 @@ impl Tx<'_> {
         properties: Json,
         actor: &ActorId,
     ) -> Result<Record> {
-        written(records::create(self.raw, self.key, type_name, id, project, properties, actor)?)
+        written(records::create(self.raw, self.env.key, type_name, id, project, properties, actor)?)
     }
 
     /// Changes the named properties with all rules of the type. `VERSION_CONFLICT` if the record is stale.
     pub fn update(&mut self, record: Record, properties: Json, actor: &ActorId) -> Result<Record> {
-        written(records::update(self.raw, self.key, record.object, properties, actor)?)
+        written(records::update(self.raw, self.env.key, record.object, properties, actor)?)
     }
 
     /// Changes properties and the system part without the type's rules. `VERSION_CONFLICT` if the record is stale.
@@ -150,12 +150,12 @@ impl Tx<'_> {
         record: &Record,
         change: impl FnOnce(&mut Json, &mut Map<String, Json>),
     ) -> Result<Record> {
-        written(records::rewrite(self.raw, self.key, record, change)?)
+        written(records::rewrite(self.raw, self.env.key, record, change)?)
     }
 
     /// Deletes an object, and the dependent objects that its type deletes with it.
     pub fn delete(&mut self, record: &Record) -> Result<()> {
-        Ok(records::delete(self.raw, self.key, record, false)?)
+        Ok(records::delete(self.raw, self.env.key, record, false)?)
     }
 
     /// Writes an allowed decision to the audit log.
@@ -197,7 +197,7 @@ impl Runtime {
             None,
             None,
             Box::new(move |raw| {
-                let mut tx = Tx { raw, key: &key, wakes: false };
+                let mut tx = Tx { raw, env: Env::new(&key), wakes: false };
                 let outcome = formwork_platform::work::caused_by(causes, || job(&mut tx));
                 // Any error rolls the transaction back.
                 let verdict = match &outcome {

@@ -6,7 +6,7 @@ use super::{
     subscriber::{BODY, SUBSCRIBER},
 };
 use crate::credentials::policy_document;
-use crate::definition::PlatformCatalog;
+use crate::definition::Env;
 use crate::document::Document;
 use crate::ids::new_id;
 use crate::pause;
@@ -45,31 +45,24 @@ pub struct Event<'a> {
 
 /// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call
 /// it in the transaction of the cause. Returns how many there are.
-pub(crate) fn emit(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    event: &Event<'_>,
-) -> Result<usize, DomainError> {
-    emit_lazily(tx, catalog, key, event, || Ok(event.data.clone()))
+pub fn emit(tx: &mut dyn DomainTx, env: Env<'_>, event: &Event<'_>) -> Result<usize, DomainError> {
+    emit_lazily(tx, env, event, || Ok(event.data.clone()))
 }
 
 /// The same for an event whose `data` is computed only if something asks for it.
 pub(crate) fn emit_lazily(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     event: &Event<'_>,
     data: impl FnOnce() -> Result<Json, DomainError>,
 ) -> Result<usize, DomainError> {
-    emit_boxed(tx, catalog, key, event, Box::new(data))
+    emit_boxed(tx, env, event, Box::new(data))
 }
 
 /// The body of [`emit_lazily`]. It is not generic, so that it is compiled once and not for every caller.
 fn emit_boxed(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     event: &Event<'_>,
     data: Box<dyn FnOnce() -> Result<Json, DomainError> + '_>,
 ) -> Result<usize, DomainError> {
@@ -78,12 +71,12 @@ fn emit_boxed(
     let mut webhooks = Vec::new();
     let mut triggers = Vec::new();
     for webhook in tx.list(&all("webhook"))?.items {
-        if subscribes(tx, key, &webhook, event)? {
+        if subscribes(tx, env.key, &webhook, event)? {
             webhooks.push(webhook.id);
         }
     }
     for trigger in tx.list(&all("trigger"))?.items {
-        if firings::listens(key, &trigger, event.name)? {
+        if firings::listens(env.key, &trigger, event.name)? {
             triggers.push(trigger);
         }
     }
@@ -98,7 +91,7 @@ fn emit_boxed(
         enqueue(tx, delivery(event.project, webhook, &payload, now))?;
     }
     for trigger in &triggers {
-        firings::fire(tx, catalog, key, trigger, &payload)?;
+        firings::fire(tx, env, trigger, &payload)?;
     }
     Ok(webhooks.len() + triggers.len())
 }

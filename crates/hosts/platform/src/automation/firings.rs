@@ -2,7 +2,7 @@
 
 use super::queue::Kind;
 use super::{names, queue};
-use crate::definition::PlatformCatalog;
+use crate::definition::Env;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
@@ -42,20 +42,19 @@ impl NewFiring<'_> {
     ///
     /// # Errors
     /// `TRIGGER_NOT_ACTIVE`, or a fault of the store.
-    pub(crate) fn insert(
+    pub fn record(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         object: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
-        let trigger = Document::from_object(object)?.open_whole(key, &object.id)?;
+        let trigger = Document::from_object(object)?.open_whole(env.key, &object.id)?;
         let properties = trigger.properties.expose();
         if properties.get("active") == Some(&Json::Bool(false)) {
             let message = format!("Trigger '{}' is not active.", object.id);
             return Err(Refusal::new(ErrorCode::TriggerNotActive, message).into());
         }
-        let entry = catalog.entry("trigger_firing");
+        let entry = env.catalog.entry("trigger_firing");
         let (Some(entry), Some(project)) = (entry, object.project.as_ref()) else {
             return Err(DomainError::NotFound { id: object.id.clone() });
         };
@@ -82,7 +81,7 @@ impl NewFiring<'_> {
             actor: self.fired_by.clone(),
         };
         let id = self.id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
-        Ok(draft::create(tx, catalog, entry, key, &id, Some(project), &given)?.object)
+        Ok(draft::create(tx, env, entry, &id, Some(project), &given)?.object)
     }
 }
 
@@ -106,8 +105,7 @@ pub(super) fn listens(key: &InstanceKey, trigger: &StoredObject, name: &str) -> 
 /// The event's `data` stays in the system part until the runtime has checked that the trigger's creator may read it.
 pub(super) fn fire(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     trigger: &StoredObject,
     payload: &Json,
 ) -> Result<(), DomainError> {
@@ -117,7 +115,7 @@ pub(super) fn fire(
     let minute = format!("{}:{}", trigger.id, now.0 / 60_000);
     // The dropped events of a minute share one firing, so that a flood cannot fill the store either.
     let id = (tx.links_to(&minute, EVENTS_PER_MINUTE)?.len() >= EVENTS_PER_MINUTE).then(|| {
-        format!("trg_fire_{}", formwork_secret::hex(&key.token(&[b"flood", minute.as_bytes()])[..12]))
+        format!("trg_fire_{}", formwork_secret::hex(&env.key.token(&[b"flood", minute.as_bytes()])[..12]))
     });
     // `id` is set only beyond the rate limit. If that minute's failed firing exists, only its count rises.
     if let Some(earlier) = id.as_ref().map(|id| tx.get(id)).transpose()?.flatten() {
@@ -125,13 +123,13 @@ pub(super) fn fire(
         let count = |document: &mut Document| {
             drop(document.system.insert("error".to_owned(), rate_limit_error(dropped)));
         };
-        return rewrite(tx, catalog, key, &earlier, count).map(drop);
+        return rewrite(tx, env, &earlier, count).map(drop);
     }
     let mut input = payload.clone();
     let data = input["data"].take();
     let fired_by = &ActorId::from(&*trigger.id);
     let new = NewFiring { id: id.as_deref(), source: "event", input: &input, fired_by };
-    let firing = match new.insert(tx, catalog, key, trigger) {
+    let firing = match new.record(tx, env, trigger) {
         // A trigger whose secret cannot be decrypted must not fail the write that caused the event.
         Err(DomainError::Refused { .. }) => return Ok(()),
         other => other?,
@@ -142,13 +140,13 @@ pub(super) fn fire(
         let name = &payload["resource_type"];
         let id = &payload["resource_id"];
         let event = json!({ "resource_type": name, "resource_id": id, "data": data });
-        rewrite(tx, catalog, key, &firing, |document| {
+        rewrite(tx, env, &firing, |document| {
             let members = [(MINUTE, json!(minute)), ("causes", json!(chain)), ("event", event)];
             document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));
         })?;
         return queue::push(tx, Kind::Firing, &firing.id);
     };
-    rewrite(tx, catalog, key, &firing, |document| {
+    rewrite(tx, env, &firing, |document| {
         document.properties["status"] = json!("failed");
         let members = [(MINUTE, json!(minute)), ("error", error), ("completed_at", json!(iso(now)))];
         document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));

@@ -2,11 +2,11 @@
 //! runtime or a cascade makes it.
 
 use super::events::{Event, emit, emit_lazily};
-use crate::definition::PlatformCatalog;
+use crate::definition::{Env, PlatformCatalog};
 use crate::document::FILE_DOCUMENT;
 use crate::marks::PURGED;
 use crate::view;
-use formwork_core_model::{InstanceKey, Json};
+use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 
@@ -42,8 +42,7 @@ fn data(catalog: &PlatformCatalog, object: &StoredObject) -> Result<Json, Domain
 /// Emits an event about an object. A global object has no project, and so no events.
 fn announce(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     object: &StoredObject,
     name: &str,
     data: impl FnOnce() -> Result<Json, DomainError>,
@@ -51,20 +50,15 @@ fn announce(
     let Some(project) = &object.project else { return Ok(()) };
     let resource_type = if object.type_name == "message" { MESSAGE } else { &object.type_name };
     let event = Event { project, name, resource_type, resource_id: &object.id, data: &Json::Null };
-    emit_lazily(tx, catalog, key, &event, data).map(drop)
+    emit_lazily(tx, env, &event, data).map(drop)
 }
 
 /// Emits the events of a new object.
-pub(crate) fn created(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    object: &StoredObject,
-) -> Result<(), DomainError> {
+pub(crate) fn created(tx: &mut dyn DomainTx, env: Env<'_>, object: &StoredObject) -> Result<(), DomainError> {
     if object.type_name == "message" {
-        message_created(tx, catalog, key, object)?;
+        message_created(tx, env, object)?;
     } else if let Some(family) = family(object) {
-        announce(tx, catalog, key, object, &format!("{family}.created"), || data(catalog, object))?;
+        announce(tx, env, object, &format!("{family}.created"), || data(env.catalog, object))?;
     }
     Ok(())
 }
@@ -72,13 +66,12 @@ pub(crate) fn created(
 /// Emits the events of a new message. It is not called for the copies that a fork makes.
 pub(crate) fn message_created(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     message: &StoredObject,
 ) -> Result<(), DomainError> {
     let system = &message.doc["system"];
-    announce(tx, catalog, key, message, "conversations.message.created", || {
-        let mut data = data(catalog, message)?;
+    announce(tx, env, message, "conversations.message.created", || {
+        let mut data = data(env.catalog, message)?;
         data["conversationId"] = system["conversation_id"].clone();
         Ok(data)
     })?;
@@ -87,7 +80,7 @@ pub(crate) fn message_created(
         return Ok(());
     };
     let trace = tx.get(id)?.map(|generation| generation.doc["properties"]["trace_id"].clone());
-    announce(tx, catalog, key, message, "conversations.message.generated", || {
+    announce(tx, env, message, "conversations.message.generated", || {
         let conversation = &system["conversation_id"];
         let agent = &system["agent_id"];
         Ok(json!({ "conversationId": conversation, "agentId": agent, "generationId": id, "traceId": trace }))
@@ -95,21 +88,19 @@ pub(crate) fn message_created(
     let Some(session) = message.doc["properties"]["session_id"].as_str() else { return Ok(()) };
     let data = &json!({ "sessionId": session, "generationId": id, "traceId": trace });
     let name = "sessions.generation.completed";
-    emit(tx, catalog, key, &Event { project, name, resource_type: "session", resource_id: session, data })
-        .map(drop)
+    emit(tx, env, &Event { project, name, resource_type: "session", resource_id: session, data }).map(drop)
 }
 
 /// Emits the events of a change.
 pub(crate) fn changed(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     before: &StoredObject,
     after: &StoredObject,
 ) -> Result<(), DomainError> {
     let differs = |part: &str, name: &str| before.doc[part][name] != after.doc[part][name];
     match after.type_name.as_str() {
-        "generation" if differs("properties", "status") => waits_for_client(tx, catalog, key, after)?,
+        "generation" if differs("properties", "status") => waits_for_client(tx, env, after)?,
         // An ingestion that ends has events of its own.
         "document"
             if before.doc["system"]["ingestion"]["status"] == "processing"
@@ -123,11 +114,11 @@ pub(crate) fn changed(
                 before.doc["system"]["generating_at"].is_null() || differs("system", "generation_id");
             if is_next && !after.doc["system"]["generating_at"].is_null() {
                 let data = || Ok(json!({ "sessionId": after.id }));
-                announce(tx, catalog, key, after, "sessions.generation.started", data)?;
+                announce(tx, env, after, "sessions.generation.started", data)?;
             }
             if differs("properties", "tags") {
-                let tags = || Ok(json!({ "tags": data(catalog, after)?["tags"] }));
-                announce(tx, catalog, key, after, "sessions.tags.updated", tags)?;
+                let tags = || Ok(json!({ "tags": data(env.catalog, after)?["tags"] }));
+                announce(tx, env, after, "sessions.tags.updated", tags)?;
             }
         }
         _ => {}
@@ -135,14 +126,14 @@ pub(crate) fn changed(
     // A purge has an event of its own. `updated` is emitted only if properties have changed.
     if matches!(&*after.type_name, "generation" | "trace") && before.doc["system"][PURGED].is_null() {
         if !after.doc["system"][PURGED].is_null() {
-            announce(tx, catalog, key, after, &format!("{}s.content_purged", after.type_name), || {
-                data(catalog, after)
+            announce(tx, env, after, &format!("{}s.content_purged", after.type_name), || {
+                data(env.catalog, after)
             })?;
         }
     } else if let Some(family) = family(after)
         && before.doc["properties"] != after.doc["properties"]
     {
-        announce(tx, catalog, key, after, &format!("{family}.updated"), || data(catalog, after))?;
+        announce(tx, env, after, &format!("{family}.updated"), || data(env.catalog, after))?;
     }
     Ok(())
 }
@@ -150,8 +141,7 @@ pub(crate) fn changed(
 /// Emits a session's event for a generation that has come to require an action of the client.
 fn waits_for_client(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     generation: &StoredObject,
 ) -> Result<(), DomainError> {
     let properties = &generation.doc["properties"];
@@ -160,7 +150,7 @@ fn waits_for_client(
         return Ok(());
     }
     let Some(session) = session.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    announce(tx, catalog, key, &session, "sessions.generation.requires_action", || {
+    announce(tx, env, &session, "sessions.generation.requires_action", || {
         Ok(
             json!({ "sessionId": session.id, "generationId": generation.id, "traceId": properties["trace_id"] }),
         )
@@ -168,19 +158,14 @@ fn waits_for_client(
 }
 
 /// Emits the event of a deleted object.
-pub(crate) fn deleted(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    object: &StoredObject,
-) -> Result<(), DomainError> {
+pub(crate) fn deleted(tx: &mut dyn DomainTx, env: Env<'_>, object: &StoredObject) -> Result<(), DomainError> {
     match (object.type_name.as_str(), family(object)) {
-        ("message", _) => announce(tx, catalog, key, object, "conversations.message.deleted", || {
+        ("message", _) => announce(tx, env, object, "conversations.message.deleted", || {
             Ok(json!({ "id": object.id, "conversationId": object.doc["system"]["conversation_id"] }))
         }),
-        (_, Some(family)) => announce(tx, catalog, key, object, &format!("{family}.deleted"), || {
-            Ok(json!({ "id": object.id }))
-        }),
+        (_, Some(family)) => {
+            announce(tx, env, object, &format!("{family}.deleted"), || Ok(json!({ "id": object.id })))
+        }
         _ => Ok(()),
     }
 }

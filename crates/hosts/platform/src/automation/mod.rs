@@ -7,6 +7,6 @@ pub(crate) mod firings;
 pub(crate) mod lifecycle;
 pub(crate) mod names;
 pub mod queue;
-pub(crate) mod runs;
+pub mod runs;
 pub(crate) mod schedule;
 pub(crate) mod subscriber;

@@ -2,12 +2,12 @@
 
 use super::events::{Event, emit};
 use super::queue::{self, Kind};
-use crate::definition::PlatformCatalog;
+use crate::definition::Env;
 use crate::marks::PAUSED;
 use crate::pause;
 use crate::rewrite::rewrite;
 use crate::view;
-use formwork_core_model::{InstanceKey, Json};
+use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
 
@@ -16,12 +16,7 @@ pub const RUN_OF_APPROVAL: &str = "orchestration_run_id";
 
 /// Queues a run that waits, because something that it may wait for has ended. A run that a process works on
 /// is left alone: that process looks again before it lets the run rest.
-pub(crate) fn wake(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    id: &str,
-) -> Result<(), DomainError> {
+pub fn wake(tx: &mut dyn DomainTx, env: Env<'_>, id: &str) -> Result<(), DomainError> {
     let Some(run) = tx.get(id)?.filter(|run| run.doc["system"]["status"] == "awaiting_input") else {
         return Ok(());
     };
@@ -31,15 +26,14 @@ pub(crate) fn wake(
     }
     queue::push(tx, Kind::Run, id)?;
     let queued = [("status".to_owned(), json!("queued")), ("required_action".to_owned(), Json::Null)];
-    rewrite(tx, catalog, key, &run, |document| document.system.extend(queued)).map(drop)
+    rewrite(tx, env, &run, |document| document.system.extend(queued)).map(drop)
 }
 
 /// Expires the pending approvals of a run that was cancelled or has failed, so that their calls can no longer
 /// run.
-pub(crate) fn withdraw_approvals(
+pub fn withdraw_approvals(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     run: &StoredObject,
 ) -> Result<(), DomainError> {
     let Some(project) = &run.project else { return Ok(()) };
@@ -47,7 +41,7 @@ pub(crate) fn withdraw_approvals(
     for approval in
         tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
     {
-        let expired = rewrite(tx, catalog, key, approval, |document| {
+        let expired = rewrite(tx, env, approval, |document| {
             document.properties["status"] = json!("expired");
             document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));
             document.system.retain(|name, _| name != PAUSED && name != pause::RESTORED);
@@ -55,11 +49,10 @@ pub(crate) fn withdraw_approvals(
         // No event for an approval from a restored backup: the original may have been decided otherwise.
         if !pause::is_restored(approval) {
             let name = "approvals.expired";
-            let data = &json!({ "approval": view::shown(catalog, &expired)? });
+            let data = &json!({ "approval": view::shown(env.catalog, &expired)? });
             emit(
                 tx,
-                catalog,
-                key,
+                env,
                 &Event { project, name, resource_type: "approval", resource_id: &expired.id, data },
             )?;
         }

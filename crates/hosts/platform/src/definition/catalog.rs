@@ -6,6 +6,14 @@ use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
+/// What every write needs besides its transaction.
+#[derive(Clone, Copy)]
+pub struct Env<'a> {
+    pub(crate) catalog: &'a PlatformCatalog,
+    /// The key that secrets are encrypted with.
+    pub key: &'a InstanceKey,
+}
+
 /// Reacts to a write within its transaction. A reaction may write too, so the code that writes calls it
 /// through this trait.
 pub(crate) trait WriteObserver: Send + Sync {
@@ -13,8 +21,7 @@ pub(crate) trait WriteObserver: Send + Sync {
     fn created(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         object: StoredObject,
         actor: &ActorId,
     ) -> Result<StoredObject, DomainError>;
@@ -23,8 +30,7 @@ pub(crate) trait WriteObserver: Send + Sync {
     fn changed(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         before: &StoredObject,
         after: &StoredObject,
     ) -> Result<(), DomainError>;

@@ -1,15 +1,14 @@
 //! The context that a type's `prepare_write` hook gets just before one of its objects is written.
 
-use super::PlatformCatalog;
-use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId};
+use super::Env;
+use formwork_core_model::{ActorId, Json, Path, ProjectId};
 use formwork_secret::Secret;
 use serde_json::Map;
 use std::collections::BTreeSet;
 
 /// An object that is about to be written, with its secrets in the clear.
 pub(crate) struct WriteContext<'a> {
-    pub(crate) catalog: &'a PlatformCatalog,
-    pub(crate) key: &'a InstanceKey,
+    pub(crate) env: Env<'a>,
     pub(crate) id: &'a str,
     pub(crate) project: &'a ProjectId,
     /// Who writes it.

@@ -6,8 +6,8 @@
 mod catalog;
 mod context;
 
-pub use catalog::PlatformCatalog;
 pub(crate) use catalog::WriteObserver;
+pub use catalog::{Env, PlatformCatalog};
 pub(crate) use context::{RevealedSecrets, WriteContext};
 
 use crate::caller::CallerKind;
@@ -18,8 +18,8 @@ use crate::project;
 use crate::references::{self, Reference};
 use crate::route::RestRoute;
 use formwork_core_model::{
-    ActorId, CheckContext, Concurrency, ErrorCode, Expr, IamActions, ImmutableRule, InstanceKey, Json, Kind,
-    LookupRule, Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
+    ActorId, CheckContext, Concurrency, ErrorCode, Expr, IamActions, ImmutableRule, Json, Kind, LookupRule,
+    Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
     TypeCapabilities, TypeRules, WriteOnlyRule,
 };
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
@@ -379,9 +379,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 pub(crate) struct Act<'a> {
     /// Which of the route's actions.
     pub(crate) operation: &'static str,
-    pub(crate) catalog: &'a PlatformCatalog,
+    pub(crate) env: Env<'a>,
     pub(crate) entry: &'a TypeEntry,
-    pub(crate) key: &'a InstanceKey,
     /// The object to act on.
     pub(crate) object: StoredObject,
     /// Who asked for it.

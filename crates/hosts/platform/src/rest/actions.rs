@@ -1,13 +1,12 @@
 //! Actions: the operations on an item beyond reading and writing it.
 
 use crate::caller::Caller;
-use crate::definition::Act;
+use crate::definition::{Act, Env};
 use crate::fields;
 use crate::findings::Refusal;
 use crate::node::Node;
 use crate::platform::Platform;
 use crate::properties::is_kind;
-use crate::registry;
 use crate::rest::{
     PlatformError,
     handlers::{find_permitted, served},
@@ -45,9 +44,8 @@ impl Platform {
                 let object = find_permitted(tx, entry, projects.as_deref(), &id, call_hooks.as_deref())?;
                 let act = Act {
                     operation,
-                    catalog: registry::catalog(),
-                    entry: entry,
-                    key: &key,
+                    env: Env::new(&key),
+                    entry,
                     object,
                     actor: &actor,
                     actor_kind,

@@ -3,6 +3,7 @@
 use super::handlers::{is_visible, served};
 use crate::body;
 use crate::caller::Caller;
+use crate::definition::Env;
 use crate::document::{Document, FILE_DOCUMENT};
 use crate::draft::{self, WriteInput};
 use crate::fields;
@@ -10,7 +11,6 @@ use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
-use crate::registry;
 use crate::rest::PlatformError;
 use crate::types::file::content_id;
 use crate::view::representation;
@@ -58,7 +58,7 @@ impl Platform {
         let project = project.clone();
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(entry.definition().id_prefix);
-            let made = draft::create(tx, registry::catalog(), entry, &key, &id, Some(&project), &given)?;
+            let made = draft::create(tx, Env::new(&key), entry, &id, Some(&project), &given)?;
             // The bytes are a separate object, written in the same transaction as the file.
             tx.insert(NewObject {
                 id: content_id(&id),

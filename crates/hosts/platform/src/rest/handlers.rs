@@ -4,7 +4,7 @@
 use crate::body;
 use crate::call_hooks::{CallHooks, with_hooks};
 use crate::caller::Caller;
-use crate::definition::{RevealedSecrets, TypeEntry};
+use crate::definition::{Env, RevealedSecrets, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
@@ -73,7 +73,7 @@ impl Platform {
                     return Ok(json!(Made { shown: representation(entry, &object)?, existed: true }));
                 }
                 let id = new_id(entry.definition().id_prefix);
-                let made = draft::create(tx, registry::catalog(), entry, &key, &id, home.as_ref(), &given)?;
+                let made = draft::create(tx, Env::new(&key), entry, &id, home.as_ref(), &given)?;
                 tell.get_or_init(|| made.revealed);
                 Ok(json!(Made { shown: representation(entry, &made.object)?, existed: false }))
             });
@@ -134,7 +134,7 @@ impl Platform {
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                     return Err(DomainError::VersionConflict { id, expected, found: object.version });
                 }
-                let object = draft::update(tx, registry::catalog(), entry, &key, object, &given, &cleared)?;
+                let object = draft::update(tx, Env::new(&key), entry, object, &given, &cleared)?;
                 if let Some(call_hooks) = &call_hooks {
                     // Access must also hold for the changed object, or the whole transaction fails.
                     call_hooks.changed(&object)?;

@@ -3,14 +3,13 @@
 use super::handlers::served;
 use crate::body;
 use crate::caller::Caller;
-use crate::definition::TypeEntry;
+use crate::definition::{Env, TypeEntry};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
-use crate::registry;
 use crate::rest::PlatformError;
 use crate::view::representation;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
@@ -53,11 +52,8 @@ impl Platform {
             let set = given.iter().map(|given| {
                 let id = new_id(entry.definition().id_prefix);
                 let object = match existing(tx, entry, &project, given)? {
-                    Some(object) => draft::update(tx, registry::catalog(), entry, &key, object, given, &[])?,
-                    None => {
-                        draft::create(tx, registry::catalog(), entry, &key, &id, Some(&project), given)?
-                            .object
-                    }
+                    Some(object) => draft::update(tx, Env::new(&key), entry, object, given, &[])?,
+                    None => draft::create(tx, Env::new(&key), entry, &id, Some(&project), given)?.object,
                 };
                 representation(entry, &object)
             });

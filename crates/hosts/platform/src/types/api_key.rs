@@ -173,7 +173,7 @@ impl PlatformType for ApiKey {
         }
         context.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
         // The digest's record has no project (`None`), because a request is authenticated before one is known.
-        let digest = context.key.digest(key.expose().as_bytes());
+        let digest = context.env.key.digest(key.expose().as_bytes());
         KeyDigest { api_key_id: context.id.to_owned(), digest }.insert(
             tx,
             &digest_record_id(context.id),

@@ -142,7 +142,7 @@ fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let about = act.body.iter().filter(|(name, _)| ["role", "actor_id", "metadata"].contains(&name.as_str()));
     let about = about.map(|(name, value)| (name.clone(), value.clone())).collect();
     view::shown(
-        act.catalog,
-        &message::append_message(tx, act.catalog, act.key, id, text("message").unwrap_or_default(), about)?,
+        act.env.catalog,
+        &message::append_message(tx, act.env, id, text("message").unwrap_or_default(), about)?,
     )
 }

@@ -2,7 +2,7 @@
 
 use super::queued;
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
-use crate::definition::{Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
+use crate::definition::{Definition, Env, Extra, PlatformType, WriteContext};
 use crate::document::{Document, OpenedDocument};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
@@ -10,9 +10,7 @@ use crate::node::Node;
 use crate::rewrite::rewrite;
 use crate::route::{RestParent, RestRoute};
 use crate::view::iso;
-use formwork_core_model::{
-    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};
@@ -161,7 +159,7 @@ impl PlatformType for Message {
         if let Some(actor) = session.properties.get("actor_id") {
             context.system.insert(ACTOR_ID.to_owned(), actor.clone());
         }
-        rewrite(tx, context.catalog, context.key, &stored, |session| {
+        rewrite(tx, context.env, &stored, |session| {
             session.system.insert(LAST_ACTIVITY.to_owned(), json!(iso(now)));
         })
         .map(drop)
@@ -201,8 +199,7 @@ pub fn ensure_session_open(stored: &StoredObject, now: Timestamp) -> Result<(), 
 /// The conversation does not exist, or a fault of the store.
 pub(crate) fn append_message(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     conversation_id: &str,
     text: &str,
     mut about: Map<String, Json>,
@@ -220,16 +217,15 @@ pub(crate) fn append_message(
         secrets: BTreeSet::new(),
         shut: BTreeSet::new(),
     };
-    let message = insert(tx, catalog, key, conversation_id, &content, about)?;
-    crate::automation::lifecycle::message_created(tx, catalog, key, &message)?;
+    let message = insert(tx, env, conversation_id, &content, about)?;
+    crate::automation::lifecycle::message_created(tx, env, &message)?;
     Ok(message)
 }
 
 /// Writes a message as the last of its conversation.
 pub(super) fn insert(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     conversation_id: &str,
     content: &OpenedDocument,
     mut system: Map<String, Json>,
@@ -238,11 +234,11 @@ pub(super) fn insert(
     let project = project.ok_or_else(|| DomainError::NotFound { id: conversation_id.to_owned() })?;
     system.insert(POSITION.to_owned(), json!(count_messages(tx, &project, conversation_id)? + 1));
     system.insert(CONVERSATION_ID.to_owned(), json!(conversation_id));
-    let entry = catalog.entry("message");
+    let entry = env.catalog.entry("message");
     let links = entry.map_or_default(|entry| entry.links(content.properties.expose(), &system));
     let id = new_id("msg");
     tx.insert(NewObject {
-        doc: Document::seal(key, &id, &content.properties, &content.secrets, system).to_json(),
+        doc: Document::seal(env.key, &id, &content.properties, &content.secrets, system).to_json(),
         id,
         type_name: "message".to_owned(),
         project: Some(project),

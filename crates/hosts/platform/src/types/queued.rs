@@ -2,13 +2,13 @@
 
 use crate::automation::{queue, runs};
 use crate::caller::CallerKind;
-use crate::definition::{Act, Extra, Filter, PlatformCatalog};
+use crate::definition::{Act, Env, Extra, Filter};
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
 use crate::findings::Refusal;
 use crate::rewrite::rewrite;
 use crate::view::{iso, representation};
-use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
+use formwork_core_model::{ActorId, ErrorCode, Json};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 
@@ -104,7 +104,7 @@ pub(super) fn cancel(
     }
     // The parent may be waiting for this run.
     if let Some(parent) = cancelled.doc["system"][PARENT].as_str() {
-        runs::wake(tx, act.catalog, act.key, parent)?;
+        runs::wake(tx, act.env, parent)?;
     }
     representation(act.entry, &cancelled)
 }
@@ -117,9 +117,9 @@ fn end(
     run: &StoredObject,
 ) -> Result<StoredObject, DomainError> {
     queue::remove(tx, &run.id)?;
-    runs::withdraw_approvals(tx, act.catalog, act.key, run)?;
+    runs::withdraw_approvals(tx, act.env, run)?;
     let now = iso(tx.now()?);
-    rewrite(tx, act.catalog, act.key, run, |document| {
+    rewrite(tx, act.env, run, |document| {
         let system = &mut document.system;
         system.insert(STATUS.to_owned(), json!(how.status));
         system.insert(how.ended_at.to_owned(), json!(now));
@@ -131,22 +131,13 @@ fn end(
 /// Cancels a run of either type as its route does, on behalf of `actor`.
 pub(crate) fn cancel_as(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     object: StoredObject,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let entry = catalog.require(&object.type_name)?;
+    let entry = env.catalog.require(&object.type_name)?;
     let body = &Map::new();
-    let cancel = Act {
-        operation: "CancelRun",
-        catalog,
-        entry,
-        key,
-        object,
-        actor,
-        actor_kind: CallerKind::User,
-        body,
-    };
+    let cancel =
+        Act { operation: "CancelRun", env, entry, object, actor, actor_kind: CallerKind::User, body };
     entry.kind().run_action(tx, cancel).map(drop)
 }

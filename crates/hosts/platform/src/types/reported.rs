@@ -2,7 +2,7 @@
 //! these records, and another runtime may report them through the routes.
 
 use crate::caller::CallerKind;
-use crate::definition::{Act, Extra, PlatformCatalog, WriteContext};
+use crate::definition::{Act, Env, Extra, WriteContext};
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
 use crate::marks::{PAUSED, PURGED, UNFINISHED};
@@ -10,7 +10,7 @@ use crate::project::{ProjectSettings, TraceContentMode};
 use crate::rewrite::{clear, rewrite};
 use crate::route::{RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::view::{iso, representation};
-use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::{Map, json};
 
@@ -73,7 +73,7 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
         CallerKind::User => "user",
         CallerKind::ApiKey => "api_key",
     };
-    let purged = rewrite(tx, act.catalog, act.key, &act.object, |document| {
+    let purged = rewrite(tx, act.env, &act.object, |document| {
         take_out(document, content, &Purge { at: &now, kind, by: act.actor.as_str() });
         document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
     })?;
@@ -162,8 +162,7 @@ pub(super) fn links(system: &Map<String, Json>) -> Vec<Link> {
 /// A fault of the store.
 pub(crate) fn purge_before(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     type_name: &str,
     content: &[&str],
     project: &ProjectId,
@@ -181,7 +180,7 @@ pub(crate) fn purge_before(
     let mut purged = 0;
     // The oldest come first.
     for record in page.items.iter().take_while(|record| record.created_at < before) {
-        rewrite(tx, catalog, key, record, |document| take_out(document, content, &sweep))?;
+        rewrite(tx, env, record, |document| take_out(document, content, &sweep))?;
         purged += 1;
     }
     Ok(purged)

@@ -109,7 +109,7 @@ impl PlatformType for TriggerFiring {
 pub(super) fn fire(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let input = act.body.get("input").unwrap_or(&Json::Null);
     let firing = NewFiring { id: None, source: "manual", input, fired_by: act.actor };
-    let firing = firing.insert(tx, act.catalog, act.key, &act.object)?;
-    let entry = act.catalog.entry(NAME);
+    let firing = firing.record(tx, act.env, &act.object)?;
+    let entry = act.env.catalog.entry(NAME);
     representation(entry.ok_or_else(|| DomainError::NotFound { id: firing.id.clone() })?, &firing)
 }

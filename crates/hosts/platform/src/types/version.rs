@@ -2,14 +2,14 @@
 //! its own.
 
 use super::guardrail::{Guardrail, IN_DOCUMENT};
-use crate::definition::{Act, Definition, Extra, LABEL, PlatformCatalog, PlatformType, Versions};
+use crate::definition::{Act, Definition, Env, Extra, LABEL, PlatformType, Versions};
 use crate::document::{Document, VERSION};
 use crate::draft::{self, WriteInput};
 use crate::properties::Completeness;
 use crate::route::{RestAction, RestParent, RestRoute};
 use crate::versions::{CREATED_BY, PROPERTIES, entry_of};
 use crate::view::representation;
-use formwork_core_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema};
+use formwork_core_model::{ActorId, ImmutableRule, Json, Kind, PropertySchema};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
@@ -192,22 +192,21 @@ impl PlatformType for Versions {
         let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
         let object = tx.get(of)?.filter(|object| object.project == act.object.project);
         let object = object.ok_or_else(|| DomainError::NotFound { id: of.to_owned() })?;
-        let entry = entry_of(act.catalog, &object)?;
-        representation(entry, &restore_version(tx, act.catalog, act.key, object, &act.object, act.actor)?)
+        let entry = entry_of(act.env.catalog, &object)?;
+        representation(entry, &restore_version(tx, act.env, object, &act.object, act.actor)?)
     }
 }
 
 /// Updates an object to the properties of one of its versions. They are validated again, since the objects that they
 /// refer to may be gone.
-pub(crate) fn restore_version(
+pub fn restore_version(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     object: StoredObject,
     version: &StoredObject,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let record = Document::from_object(version)?.open_whole(key, &version.id)?;
+    let record = Document::from_object(version)?.open_whole(env.key, &version.id)?;
     let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
     let given = WriteInput {
         properties: Secret::new(properties),
@@ -221,5 +220,5 @@ pub(crate) fn restore_version(
         completeness: Completeness::Whole,
         actor: actor.clone(),
     };
-    draft::update(tx, catalog, entry_of(catalog, &object)?, key, object, &given, &[])
+    draft::update(tx, env, entry_of(env.catalog, &object)?, object, &given, &[])
 }

@@ -11,9 +11,9 @@ use crate::automation::{
     queue,
     subscriber::SUBSCRIBER,
 };
+use crate::definition::Env;
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
-use crate::registry;
 use crate::rewrite::rewrite;
 use formwork_core_model::{ActorId, InstanceKey, Json};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, ObjectWrite, StoredObject};
@@ -39,13 +39,13 @@ pub(super) fn restart(
     system.shift_remove(CURSOR);
     queue::remove(tx, &webhook.id)?;
     update_feed(tx, &webhook.id, opened.properties.expose(), &mut system)?;
-    rewrite(tx, registry::catalog(), key, webhook, |document| document.system = system).map(drop)
+    rewrite(tx, Env::new(key), webhook, |document| document.system = system).map(drop)
 }
 
 /// Moves a webhook's cursor past these entries, oldest first. They are delivered if `permitted` names its subscriber.
 pub fn pass_on(
     tx: &mut dyn DomainTx,
-    key: &InstanceKey,
+    env: Env<'_>,
     webhook: &StoredObject,
     records: &[AuditRecord],
     permitted: Option<&ActorId>,
@@ -58,7 +58,7 @@ pub fn pass_on(
     let subscription = Subscription { webhook: webhook.id.clone(), subscriber: subscriber(webhook) };
     let event =
         Event { project, name: AUDIT_ENTRY, resource_type: "audit", resource_id: "", data: &Json::Null };
-    let opened = Document::from_object(webhook)?.open(key, &webhook.id);
+    let opened = Document::from_object(webhook)?.open(env.key, &webhook.id);
     // The webhook's policy is asked once for all entries, with a wildcard as the resource.
     let passes = match opened.properties.expose()["policy_id"].as_str() {
         Some(id) => is_allowed(id, tx.get(id)?.as_ref(), &Event { resource_id: "*", ..event }),
@@ -75,7 +75,7 @@ pub fn pass_on(
         }
     }
     // The cursor moves even if nothing was delivered, so entries that were held back are not sent later.
-    let moved = rewrite(tx, registry::catalog(), key, webhook, |document| {
+    let moved = rewrite(tx, env, webhook, |document| {
         document.system.insert(CURSOR.to_owned(), json!(Cursor { last: Some(shown(last)), ..cursor }));
         document.system.insert(SUBSCRIBER.to_owned(), json!(subscription.subscriber));
     });

@@ -5,10 +5,10 @@
 
 use super::{audit_feed, reschedule};
 use crate::automation::queue::{self, Entry, Kind};
+use crate::definition::Env;
 use crate::marks::{PAUSED, RUNNING, marked};
 use crate::pause::{ACTS_FROM, PAUSED_EVENTS, RESTORED};
 use crate::records;
-use crate::registry;
 use crate::rewrite::{clear, rewrite};
 use crate::types::{document::ingested::Ingestion, queued, task as tasks};
 use crate::view::iso;
@@ -30,20 +30,20 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
         // A schedule leaves the queue, and its trigger is marked instead.
         queue::remove(tx, &entry.record)?;
         if let Some(trigger) = tx.get(&entry.record)? {
-            rewrite(tx, registry::catalog(), key, &trigger, |document| {
+            rewrite(tx, Env::new(key), &trigger, |document| {
                 document.system.insert(RESTORED.to_owned(), json!(true));
             })?;
         }
     }
     for approval in tx.list(&marked("approval", PAUSED, usize::MAX))?.items {
-        rewrite(tx, registry::catalog(), key, &approval, |document| {
+        rewrite(tx, Env::new(key), &approval, |document| {
             document.system.insert(RESTORED.to_owned(), json!(true));
         })?;
     }
     // No process continues a generation. Failing it later would tell webhooks of a failure that may not have happened.
     let now = iso(tx.now()?);
     for generation in tx.list(&marked("generation", RUNNING, usize::MAX))?.items {
-        rewrite(tx, registry::catalog(), key, &generation, |document| {
+        rewrite(tx, Env::new(key), &generation, |document| {
             document.properties["status"] = json!("failed");
             if !document.system.contains_key(records::PURGED) {
                 let message = "The generation was running when the backup was taken. Its outcome is unknown.";
@@ -53,7 +53,7 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
             document.system.shift_remove(RUNNING);
             document.system.insert("completed_at".to_owned(), json!(now));
         })?;
-        records::end_reply(tx, key, &generation)?;
+        records::end_reply(tx, Env::new(key), &generation)?;
     }
     Ok(())
 }
@@ -93,7 +93,7 @@ pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), 
 
 /// Removes the marks of a pause from an object, and queues its next work.
 fn unmark(tx: &mut dyn DomainTx, key: &InstanceKey, object: &StoredObject) -> Result<(), DomainError> {
-    let object = rewrite(tx, registry::catalog(), key, object, |document| {
+    let object = rewrite(tx, Env::new(key), object, |document| {
         document.system.retain(|name, _| ![ACTS_FROM, PAUSED_EVENTS, RESTORED].contains(&name.as_str()));
     })?;
     match object.type_name.as_str() {
@@ -118,12 +118,12 @@ pub fn discard(
     };
     if let Some(state) = Ingestion::from_document(&object)? {
         let failure = (ErrorCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
-        return state.ended(Some(failure)).save(tx, key, &object).map(drop);
+        return state.ended(Some(failure)).save(tx, Env::new(key), &object).map(drop);
     }
     let error = json!({ "code": ErrorCode::Canceled.as_str(), "message": DISCARDED });
     match kind {
-        Kind::Task => return tasks::discard(tx, registry::catalog(), key, &object, error, actor),
-        Kind::Run | Kind::EvalRun => return queued::cancel_as(tx, registry::catalog(), key, object, actor),
+        Kind::Task => return tasks::discard(tx, Env::new(key), &object, error, actor),
+        Kind::Run | Kind::EvalRun => return queued::cancel_as(tx, Env::new(key), object, actor),
         Kind::AuditFeed => return audit_feed::restart(tx, key, &object),
         _ => {}
     }
@@ -131,7 +131,7 @@ pub fn discard(
     // The rest are deliveries and trigger firings, which are recorded as failed.
     queue::remove(tx, id)?;
     let now = iso(tx.now()?);
-    rewrite(tx, registry::catalog(), key, &object, |document| {
+    rewrite(tx, Env::new(key), &object, |document| {
         let ending = if matches!(kind, Kind::Delivery | Kind::DeliveryRetry) {
             [
                 ("status", json!("failed")),
@@ -156,17 +156,17 @@ fn discard_marked(
 ) -> Result<(), DomainError> {
     // A task that waits for the approval stays in its state.
     for task in tasks::awaiting(tx, &object.id)? {
-        tasks::release(tx, registry::catalog(), key, &task, DISCARDED, actor)?;
+        tasks::release(tx, Env::new(key), &task, DISCARDED, actor)?;
     }
     if object.type_name == "trigger" {
-        let inactive = rewrite(tx, registry::catalog(), key, object, |document| {
+        let inactive = rewrite(tx, Env::new(key), object, |document| {
             clear(document, "active");
             document.properties["active"] = json!(false);
         })?;
         // An inactive trigger is not queued.
         return unmark(tx, key, &inactive);
     }
-    rewrite(tx, registry::catalog(), key, object, |document| {
+    rewrite(tx, Env::new(key), object, |document| {
         document.properties["status"] = json!("expired");
         document.properties["resolution_reason"] = json!(DISCARDED);
         document.system.retain(|name, _| name != RESTORED && name != PAUSED);

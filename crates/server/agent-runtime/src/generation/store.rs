@@ -251,7 +251,7 @@ impl Closing {
                 None => system.insert("completed_at".to_owned(), json!(now)),
             };
         })?;
-        records::end_reply(tx.raw, tx.key, &closed)?;
+        records::end_reply(tx.raw, tx.env, &closed)?;
         let mut data = closed.shown()?;
         if let Some(members) = data.as_object_mut() {
             members.shift_remove("input");

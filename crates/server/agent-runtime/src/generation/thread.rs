@@ -143,7 +143,7 @@ impl Reply {
         }
         let mut about = serde_json::Map::new();
         merge(&mut about, &self.said);
-        let message = append_message(tx.raw, tx.key, &id, &content, about)?;
+        let message = append_message(tx.raw, tx.env.key, &id, &content, about)?;
         Ok(if is_superseded { Added::Superseded } else { Added::Message(records::shown(&message)?) })
     }
 }

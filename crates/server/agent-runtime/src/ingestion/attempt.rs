@@ -92,7 +92,7 @@ impl Attempt {
     pub(crate) fn save(&self, tx: &mut Tx<'_>, document: &Record) -> Result<()> {
         let before = Ingestion::from_document(document)?.unwrap_or_default();
         Ingestion { status: Status::Processing, attempt: json!(self), ..before }
-            .save(tx.raw, tx.key, document)?;
+            .save(tx.raw, tx.env, document)?;
         Ok(())
     }
 
@@ -116,7 +116,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         let total_pages = Some(pages.count());
         let skipped_pages = pages.skipped();
         let state = Ingestion { total_pages, skipped_pages, ..before.clone().ended(None) };
-        Ok(ingested::finish(tx.raw, tx.key, document, pages.joined(), &chunking.properties(), &state)?)
+        Ok(ingested::finish(tx.raw, tx.env, document, pages.joined(), &chunking.properties(), &state)?)
     });
     let (object, names) = match written {
         // Only a document's first successful ingestion counts as its creation.
@@ -127,7 +127,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         // An internal error is not the file's fault, so it is not stored as the outcome.
         Err(error) if error.code == ErrorCode::InternalError.as_str() => return Err(error),
         Err(Error { code, message, .. }) => (
-            before.ended(Some((code, message))).save(tx.raw, tx.key, document)?,
+            before.ended(Some((code, message))).save(tx.raw, tx.env, document)?,
             &["documents.ingest_failed"][..],
         ),
     };

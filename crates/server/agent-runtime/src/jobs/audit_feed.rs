@@ -35,7 +35,7 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease, webhook: Record) -
     lease
         .write(runtime, move |tx, webhook| {
             // Without the permission, the cursor still moves on, but nothing is delivered.
-            audit_feed::pass_on(tx.raw, tx.key, &webhook, &records, may_read.then_some(&subscriber.actor))?;
+            audit_feed::pass_on(tx.raw, tx.env, &webhook, &records, may_read.then_some(&subscriber.actor))?;
             let due = after(tx.now()?, pause);
             Ok(queue::put(tx.raw, Kind::AuditFeed, &webhook.id, due)?)
         })

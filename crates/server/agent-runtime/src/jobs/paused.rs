@@ -115,7 +115,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         for (permit, seen) in held {
             let task = tx.find(&seen.project, &seen.type_name, &seen.id)?;
             if let Some(task) = task.filter(|task| work::tasks::is_held(task)) {
-                work::tasks::start_held(tx.raw, tx.key, &task, json!(tasks::kept(&caller, &task.project)))?;
+                work::tasks::start_held(tx.raw, tx.env, &task, json!(tasks::kept(&caller, &task.project)))?;
                 tx.audit(permit)?;
                 tx.wake();
                 resumed.push(json!({ "type": task.type_name, "id": task.id, "project_id": task.project }));

@@ -135,7 +135,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
         let mut agent = store(tx, &agent, None)?;
         if current != Some(chosen) {
             let chosen = version(tx, &agent, chosen)?;
-            agent.object = restore_version(tx.raw, tx.key, agent.object, &chosen, &actor)?;
+            agent.object = restore_version(tx.raw, tx.env, agent.object, &chosen, &actor)?;
         }
         // Record on the current version which eval run justified its promotion.
         if let Some(run) = passed {

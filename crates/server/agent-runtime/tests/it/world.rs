@@ -130,7 +130,7 @@ impl World {
                 ObjectChange { id, expected_version: None, doc, keys: Vec::new(), links: Vec::new() };
             let old = tx.raw.update(change)?;
             let now = tx.raw.now()?;
-            let change = formwork_platform::migration::convert(&old, tx.key, now);
+            let change = formwork_platform::migration::convert(&old, tx.env.key, now);
             Ok(tx.raw.update(change.expect("it needs a change"))?)
         });
         migrated.await.expect("written");

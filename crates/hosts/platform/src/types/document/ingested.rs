@@ -5,7 +5,7 @@
 
 use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
 use crate::automation::queue::{self, Kind};
-use crate::definition::PlatformCatalog;
+use crate::definition::{Env, PlatformCatalog};
 use crate::document::{Document, FILE_DOCUMENT};
 use crate::draft::CHANGED_BY;
 use crate::findings::{Findings, Refusal};
@@ -13,7 +13,7 @@ use crate::ids::new_id;
 use crate::node::Node;
 use crate::properties::{Completeness, check_properties};
 use crate::rewrite::{clear, rewrite};
-use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json};
+use formwork_core_model::{ActorId, ErrorCode, Json};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, UnreadableRecord, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -111,16 +111,15 @@ impl Ingestion {
     }
 
     /// Makes this the state of a document.
-    pub(crate) fn store(
+    pub fn save(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         document: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
         let mut system = Document::from_object(document)?.system;
         self.put(tx, &document.id, &mut system)?;
-        rewrite(tx, catalog, key, document, |stored| stored.system = system)
+        rewrite(tx, env, document, |stored| stored.system = system)
     }
 }
 
@@ -134,16 +133,15 @@ pub(crate) fn check(catalog: &PlatformCatalog, properties: &Json) -> Result<(), 
 }
 
 /// Creates a document without text over a file that has none yet, and moves the file to the document's path.
-pub(crate) fn create(
+pub fn create(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     source: &StoredObject,
     mut properties: Json,
     state: &Ingestion,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let entry = catalog.require("document")?;
+    let entry = env.catalog.require("document")?;
     // The document is inserted directly, so nulls are dropped and defaults are added here.
     if let Some(members) = properties.as_object_mut() {
         members.retain(|_, value| !value.is_null());
@@ -153,11 +151,11 @@ pub(crate) fn create(
             }
         }
     }
-    check(catalog, &properties)?;
+    check(env.catalog, &properties)?;
     properties[CONTENT] = json!("");
     let id = new_id(entry.definition().id_prefix);
     // The uploaded file becomes the document's backing file.
-    let source = rewrite(tx, catalog, key, source, |stored| {
+    let source = rewrite(tx, env, source, |stored| {
         stored.system.insert(FILE_DOCUMENT.to_owned(), json!(id));
         place(stored, text_of(&properties, "path"));
     })?;
@@ -193,16 +191,15 @@ pub(super) fn place(stored: &mut Document, path: Option<&str>) {
 
 /// Stores a document's extracted text and the property values in `changes`, then splits the text into chunks with the
 /// resulting chunk settings. A form feed in the text ends a page. If validation fails, nothing has been written.
-pub(crate) fn finish(
+pub fn finish(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     document: &StoredObject,
     text: String,
     changes: &Json,
     state: &Ingestion,
 ) -> Result<StoredObject, DomainError> {
-    check(catalog, changes)?;
+    check(env.catalog, changes)?;
     let mut stored = Document::from_object(document)?;
     let changes = changes.as_object().cloned().unwrap_or_default();
     for (name, value) in changes.into_iter().chain([(CONTENT.to_owned(), Json::String(text))]) {
@@ -221,7 +218,7 @@ pub(crate) fn finish(
     let project =
         document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;
     // `false`: extracted text is not a secret.
-    write_chunks(tx, key, project, &document.id, &stored.properties, false)?;
+    write_chunks(tx, env.key, project, &document.id, &stored.properties, false)?;
     state.put(tx, &document.id, &mut stored.system)?;
-    rewrite(tx, catalog, key, document, |old| *old = stored)
+    rewrite(tx, env, document, |old| *old = stored)
 }

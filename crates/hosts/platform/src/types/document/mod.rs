@@ -171,7 +171,7 @@ impl PlatformType for Document {
         {
             write_chunks(
                 tx,
-                context.key,
+                context.env.key,
                 context.project,
                 context.id,
                 context.after,
@@ -229,7 +229,7 @@ fn follow_edit(
     }
     let id = if context.changes("path") { context.system.get(FILE_ID).and_then(Json::as_str) } else { None };
     let Some(stored) = id.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    rewrite(tx, context.catalog, context.key, &stored, |file| {
+    rewrite(tx, context.env, &stored, |file| {
         ingested::place(file, text_of(context.after, "path"));
     })
     .map(drop)
@@ -248,7 +248,7 @@ fn write_file(tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(
     let id = context.system.get(FILE_ID).and_then(Json::as_str);
     let stored = id.map(|id| tx.get(id)).transpose()?.flatten();
     if let Some(stored) = stored {
-        rewrite(tx, context.catalog, context.key, &stored, |document| describe(document, &about)).map(drop)
+        rewrite(tx, context.env, &stored, |document| describe(document, &about)).map(drop)
     } else {
         let id = new_id(FILE);
         context.system.insert(FILE_ID.to_owned(), json!(id));

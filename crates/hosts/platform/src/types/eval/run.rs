@@ -139,7 +139,7 @@ impl PlatformType for EvalRun {
         // The eval may name another agent later; a promotion gate must know which one was tested.
         context.system.insert("agent_id".to_owned(), json!(named("agent_id")));
         if let Some(agent) = tx.get(named("agent_id"))? {
-            let version = pinned_version(tx, context.catalog, &agent, &context.after[PINNED])?;
+            let version = pinned_version(tx, context.env.catalog, &agent, &context.after[PINNED])?;
             context.system.insert(PINNED.to_owned(), version);
         }
         Ok(())

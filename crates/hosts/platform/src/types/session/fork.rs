@@ -59,7 +59,7 @@ pub(super) static FIELDS: [ActionField; 6] = [
 
 /// `POST …/fork`: creates the new session, copies the messages into it, and returns it.
 pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    let session = Document::from_object(&act.object)?.open_whole(act.key, &act.object.id)?;
+    let session = Document::from_object(&act.object)?.open_whole(act.env.key, &act.object.id)?;
     let (said, total) = messages(tx, &act.object)?;
     let position = copied(act.body, total)?;
     if position > said.len() {
@@ -85,15 +85,15 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
         let mut stored = Document::from_object(original)?;
         // A copy of a copy keeps the id of the first original.
         stored.system.entry(message::COPIED_FROM).or_insert_with(|| json!(original.id));
-        let mut content = stored.open_whole(act.key, &original.id)?;
+        let mut content = stored.open_whole(act.env.key, &original.id)?;
         let mut properties = content.properties.expose().as_object().cloned().unwrap_or_default();
         properties.insert("session_id".to_owned(), json!(made.id));
         // An idempotency key belongs to the session in which it was sent.
         properties.shift_remove("idempotency_key");
         content.properties = Secret::new(Json::Object(properties));
-        message::insert(tx, act.catalog, act.key, conversation, &content, stored.system)?;
+        message::insert(tx, act.env, conversation, &content, stored.system)?;
     }
-    let forked = rewrite(tx, act.catalog, act.key, &made, |document| {
+    let forked = rewrite(tx, act.env, &made, |document| {
         document.system.insert(FROM.to_owned(), json!(act.object.id));
         document.system.insert(POSITION.to_owned(), json!(position));
     })?;
@@ -128,7 +128,7 @@ fn create_session(
     properties: Map<String, Json>,
     secret_paths: Vec<Path>,
 ) -> Result<StoredObject, DomainError> {
-    let Some(entry) = act.catalog.entry("session") else {
+    let Some(entry) = act.env.catalog.entry("session") else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
     };
     let given = WriteInput {
@@ -139,7 +139,7 @@ fn create_session(
         actor: act.actor.clone(),
     };
     let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, act.catalog, entry, act.key, &id, act.object.project.as_ref(), &given)?.object)
+    Ok(draft::create(tx, act.env, entry, &id, act.object.project.as_ref(), &given)?.object)
 }
 
 /// The session's messages, in order, as far as a fork may copy them; and their number.

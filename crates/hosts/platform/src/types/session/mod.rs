@@ -3,7 +3,7 @@
 mod fork;
 
 use super::{check_text_members, tool::is_header_name};
-use crate::definition::{Act, Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Env, Extra, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
@@ -15,9 +15,7 @@ use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::tags;
 use crate::view::iso;
 use formwork_core_model::setting_names::has_credential_word;
-use formwork_core_model::{
-    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
@@ -229,18 +227,13 @@ pub(super) fn context_credentials(properties: Node<'_>) -> Vec<Path> {
 }
 
 /// Clears `generating_at` of the session that waits for this generation, which has ended or paused.
-pub(crate) fn end_reply(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    generation: &StoredObject,
-) -> Result<(), DomainError> {
+pub fn end_reply(tx: &mut dyn DomainTx, env: Env<'_>, generation: &StoredObject) -> Result<(), DomainError> {
     let session = generation.doc["system"]["session_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
     let Some(session) = session.filter(|session| session.doc["system"]["generation_id"] == generation.id)
     else {
         return Ok(());
     };
-    rewrite(tx, catalog, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
+    rewrite(tx, env, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
 }
 
 /// When the session expires through inactivity; `None` is never.
@@ -294,9 +287,9 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
 
 /// Creates the conversation of a new session, and returns its id.
 fn start_conversation(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<String, DomainError> {
-    let Some(entry) = context.catalog.entry("conversation") else { return Ok(String::new()) };
+    let Some(entry) = context.env.catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": context.after.get("actor_id") });
     let given = WriteInput::plain(properties, Completeness::Whole, context.actor);
     let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, context.catalog, entry, context.key, &id, Some(context.project), &given)?.object.id)
+    Ok(draft::create(tx, context.env, entry, &id, Some(context.project), &given)?.object.id)
 }

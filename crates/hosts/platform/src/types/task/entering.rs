@@ -13,7 +13,7 @@ use crate::automation::{
 };
 use crate::body;
 use crate::caller::CallerKind;
-use crate::definition::PlatformCatalog;
+use crate::definition::Env;
 use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::ids::new_id;
 use crate::marks::PAUSED;
@@ -21,39 +21,36 @@ use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::types::queued;
 use crate::view::{self, iso};
-use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{ActorId, ErrorCode, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
 
 /// Creates a task from the body of a request, in a state of its workflow or else in the initial one.
-pub(crate) fn create(
+pub fn create(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     project: &ProjectId,
     body: Json,
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let entry = catalog.require("task")?;
+    let entry = env.catalog.require("task")?;
     let given =
         WriteInput::plain(body::of_create(entry, Some(project), body)?, Completeness::Whole, &by.actor);
-    let task =
-        draft::insert(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
+    let task = draft::insert(tx, env, entry, &new_id(entry.definition().id_prefix), Some(project), &given)?;
     // Unlike `draft::create`, `insert` has not placed the task or emitted an event.
-    place(tx, catalog, key, &task.object, state, by)
+    place(tx, env, &task.object, state, by)
 }
 
 /// Puts a new task into its first state.
 pub(crate) fn place(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let machine = WorkflowVersion::load(tx, key, task)?;
+    let machine = WorkflowVersion::load(tx, env.key, task)?;
     let mut task_state = TaskState::from_task(task)?;
     // Otherwise creating a task in a state would bypass the guards that lead to it.
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
@@ -66,23 +63,18 @@ pub(crate) fn place(
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     task_state.placement =
         Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() };
-    let task = enter(tx, catalog, key, task, task_state, &machine, state, by)?;
-    announce(tx, catalog, key, &task, "created", json!({}))?;
+    let task = enter(tx, env, task, task_state, &machine, state, by)?;
+    announce(tx, env, &task, "created", json!({}))?;
     if machine.is_terminal(state) {
-        announce(tx, catalog, key, &task, "closed", json!({}))?;
+        announce(tx, env, &task, "closed", json!({}))?;
     }
     Ok(task)
 }
 
 /// Puts a task into a state. The work of the state that it leaves ends, and that of the new one is queued.
-#[expect(
-    clippy::too_many_arguments,
-    reason = "the transaction, the catalogue and the key come with every write"
-)]
 pub(super) fn enter(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     left: TaskState,
     machine: &WorkflowVersion,
@@ -93,7 +85,7 @@ pub(super) fn enter(
     let run = left.awaited_run().map(str::to_owned);
     let is_open = !machine.is_terminal(state);
     // The progress of the old state's action is reset. Only the members that are listed below carry over.
-    let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
+    let context = by.tool_context.as_ref().map(|context| sealed(env.key, &task.id, context));
     let mut task_state = TaskState {
         state: state.to_owned(),
         status: if is_open { Status::Open } else { Status::Closed },
@@ -128,7 +120,7 @@ pub(super) fn enter(
         );
         task_state.automation_error = json!({ "code": "AUTOMATION_PAUSED", "message": message });
     }
-    let entered = rewrite(tx, catalog, key, task, |document| {
+    let entered = rewrite(tx, env, task, |document| {
         task_state.write_into(&mut document.system);
         document.system.insert(CHANGED_BY.to_owned(), json!(by.actor));
     })?;
@@ -136,10 +128,8 @@ pub(super) fn enter(
     queue::remove(tx, &task.id)?;
     task_state.schedule(tx, &task.id)?;
     // The run and the approvals of the old state end.
-    run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, &by.actor))?;
-    left.approvals
-        .iter()
-        .try_for_each(|id| withdraw(tx, catalog, key, id, "Its task has left the state."))?;
+    run.map_or(Ok(()), |run| cancel_run(tx, env, &run, &by.actor))?;
+    left.approvals.iter().try_for_each(|id| withdraw(tx, env, id, "Its task has left the state."))?;
     Ok(entered)
 }
 
@@ -172,18 +162,17 @@ pub fn is_held(task: &StoredObject) -> bool {
 }
 
 /// Starts the action of a task that [`is_held`], as this caller.
-pub(crate) fn start_held(
+pub fn start_held(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     caller: Json,
 ) -> Result<StoredObject, DomainError> {
-    let machine = WorkflowVersion::load(tx, key, task)?;
+    let machine = WorkflowVersion::load(tx, env.key, task)?;
     let mut task_state = TaskState { caller: EncodedCaller(caller), ..TaskState::from_task(task)? };
     begin(&mut task_state, &machine, tx.now()?);
     task_state.schedule(tx, &task.id)?;
-    task_state.store(tx, catalog, key, task)
+    task_state.save(tx, env, task)
 }
 
 /// Whether an orchestration run has ended.
@@ -192,15 +181,9 @@ pub fn has_ended(run: &StoredObject) -> bool {
 }
 
 /// Cancels a run that a task no longer waits for.
-pub(crate) fn cancel_run(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    id: &str,
-    actor: &ActorId,
-) -> Result<(), DomainError> {
+pub fn cancel_run(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, actor: &ActorId) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)?.filter(|run| !has_ended(run)) else { return Ok(()) };
-    queued::cancel_as(tx, catalog, key, object, actor)
+    queued::cancel_as(tx, env, object, actor)
 }
 
 /// The tasks that wait for a run or an approval.
@@ -219,50 +202,35 @@ pub(crate) fn wake_those_awaiting(tx: &mut dyn DomainTx, run: &str) -> Result<()
 }
 
 /// Ends the work of a task that was deleted: its entry in the queue, its run and its approvals.
-pub(crate) fn abandon(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    task: &StoredObject,
-) -> Result<(), DomainError> {
+pub(crate) fn abandon(tx: &mut dyn DomainTx, env: Env<'_>, task: &StoredObject) -> Result<(), DomainError> {
     let task_state = TaskState::from_task(task)?;
     queue::remove(tx, &task.id)?;
-    task_state
-        .awaited_run()
-        .map_or(Ok(()), |run| cancel_run(tx, catalog, key, run, &ActorId::from(&*task.id)))?;
+    task_state.awaited_run().map_or(Ok(()), |run| cancel_run(tx, env, run, &ActorId::from(&*task.id)))?;
     let mut approvals = task_state.approvals.into_iter().chain(task_state.gate.map(|gate| gate.approval_id));
-    approvals.try_for_each(|id| withdraw(tx, catalog, key, &id, "Its task was deleted."))
+    approvals.try_for_each(|id| withdraw(tx, env, &id, "Its task was deleted."))
 }
 
 /// Expires an approval, if it is pending.
-fn withdraw(
-    tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
-    id: &str,
-    why: &str,
-) -> Result<(), DomainError> {
+fn withdraw(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, why: &str) -> Result<(), DomainError> {
     let Some(pending) = tx.get(id)?.filter(|approval| approval.doc["properties"]["status"] == "pending")
     else {
         return Ok(());
     };
-    let approval = rewrite(tx, catalog, key, &pending, |document| {
+    let approval = rewrite(tx, env, &pending, |document| {
         document.properties["status"] = json!("expired");
         document.properties["resolution_reason"] = json!(why);
         document.system.shift_remove(PAUSED);
     })?;
     let Some(project) = &approval.project else { return Ok(()) };
     let name = "approvals.expired";
-    let data = &json!({ "approval": view::shown(catalog, &approval)? });
-    emit(tx, catalog, key, &Event { project, name, resource_type: "approval", resource_id: id, data })
-        .map(drop)
+    let data = &json!({ "approval": view::shown(env.catalog, &approval)? });
+    emit(tx, env, &Event { project, name, resource_type: "approval", resource_id: id, data }).map(drop)
 }
 
 /// Ends the queued work of a task without running it and without an event. The task stays in its state.
 pub(crate) fn discard(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     error: Json,
     actor: &ActorId,
@@ -276,9 +244,9 @@ pub(crate) fn discard(
             dispatch.status = Automation::Failed;
         }
     }
-    task_state.store(tx, catalog, key, task)?;
+    task_state.save(tx, env, task)?;
     queue::remove(tx, &task.id)?;
-    run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, actor))
+    run.map_or(Ok(()), |run| cancel_run(tx, env, &run, actor))
 }
 
 impl From<CallerKind> for Principal {

@@ -1,13 +1,13 @@
 //! The history of a task.
 
 use super::transition::Mover;
-use crate::definition::{Definition, PlatformCatalog, PlatformType};
+use crate::definition::{Definition, Env, PlatformType};
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::properties::Completeness;
 use crate::route::{RestParent, RestRoute};
-use formwork_core_model::{ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
 use serde_json::{Map, json};
@@ -37,15 +37,10 @@ pub(super) struct Entry<'a> {
 
 impl Entry<'_> {
     /// Stores the entry as a `task_transition` record, with who moved the task and why.
-    #[expect(
-        clippy::too_many_arguments,
-        reason = "the transaction, the catalogue and the key come with every write"
-    )]
     pub(super) fn write(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         task: &StoredObject,
         comment: Option<&str>,
         by: &Mover,
@@ -58,10 +53,9 @@ impl Entry<'_> {
         });
         let parts = [json!(self), own, json!(cause)];
         let properties: Map<_, _> = parts.iter().filter_map(Json::as_object).flat_map(Map::clone).collect();
-        let entry = catalog.require(NAME)?;
+        let entry = env.catalog.require(NAME)?;
         let given = WriteInput::plain(properties.into(), Completeness::Whole, &by.actor);
-        draft::create(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)
-            .map(drop)
+        draft::create(tx, env, entry, &new_id(entry.definition().id_prefix), Some(project), &given).map(drop)
     }
 }
 

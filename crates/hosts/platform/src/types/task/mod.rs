@@ -10,20 +10,19 @@ mod state;
 mod transition;
 
 pub use action::{Action, Dispatch, Retry, Route, Target};
-pub use entering::{awaiting, has_ended, is_held};
+pub use entering::{awaiting, cancel_run, create, has_ended, is_held, start_held};
 pub use guard_context::task_data;
 pub use history::Cause;
 pub use machine::{ActionSecrets, WorkflowVersion};
 pub use state::{
     ActiveDispatch, Attempt, Automation, EncodedCaller, Gate, Placement, Principal, Status, TaskState, Work,
+    announce,
 };
-pub use transition::{Move, Moved, Mover};
+pub use transition::{Move, Moved, Mover, approve, hold, release, transition, write_payload};
 
-pub(crate) use entering::{abandon, cancel_run, create, discard, place, start_held, wake_those_awaiting};
+pub(crate) use entering::{abandon, discard, place, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
 pub(crate) use history::TaskTransition;
-pub(crate) use state::announce;
-pub(crate) use transition::{approve, hold, release, transition, write_payload};
 
 use crate::definition::{
     Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformType, WriteContext,
@@ -160,9 +159,9 @@ impl PlatformType for Task {
         }
         let workflow = context.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
         let machine = if let Some(version) = context.system.get(PINNED).and_then(Json::as_u64) {
-            WorkflowVersion::pinned(tx, context.key, context.project, workflow, version)?
+            WorkflowVersion::pinned(tx, context.env.key, context.project, workflow, version)?
         } else {
-            let machine = WorkflowVersion::current(tx, context.key, context.project, workflow)?;
+            let machine = WorkflowVersion::current(tx, context.env.key, context.project, workflow)?;
             context.system.insert(PINNED.to_owned(), json!(machine.version()));
             machine
         };

@@ -4,7 +4,7 @@ use crate::automation::{
     events::{Event, emit},
     queue::{self, Kind},
 };
-use crate::definition::PlatformCatalog;
+use crate::definition::Env;
 use crate::document::Document;
 use crate::rewrite::rewrite;
 use crate::view;
@@ -182,14 +182,13 @@ impl TaskState {
     }
 
     /// Writes it to its task. The task's entry in the queue, and any claim on that, stay as they are.
-    pub(crate) fn store(
+    pub fn save(
         &self,
         tx: &mut dyn DomainTx,
-        catalog: &PlatformCatalog,
-        key: &InstanceKey,
+        env: Env<'_>,
         task: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
-        rewrite(tx, catalog, key, task, |document| self.write_into(&mut document.system))
+        rewrite(tx, env, task, |document| self.write_into(&mut document.system))
     }
 
     /// Copies the members into a system part, and keeps its other members.
@@ -214,22 +213,16 @@ pub(super) fn sealed(key: &InstanceKey, id: &str, context: &Secret<Json>) -> Jso
 }
 
 /// Emits `tasks.<what>`. Its data is `task` and the members of the object `more`.
-pub(crate) fn announce(
+pub fn announce(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     what: &str,
     mut more: Json,
 ) -> Result<(), DomainError> {
     let Some(project) = &task.project else { return Ok(()) };
-    more["task"] = view::shown(catalog, task)?;
+    more["task"] = view::shown(env.catalog, task)?;
     let name = &format!("tasks.{what}");
-    emit(
-        tx,
-        catalog,
-        key,
-        &Event { project, name, resource_type: "task", resource_id: &task.id, data: &more },
-    )
-    .map(drop)
+    emit(tx, env, &Event { project, name, resource_type: "task", resource_id: &task.id, data: &more })
+        .map(drop)
 }

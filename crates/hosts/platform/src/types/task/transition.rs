@@ -4,7 +4,7 @@ use super::entering::enter;
 use super::machine::WorkflowVersion;
 use super::state::{EncodedCaller, Gate, Principal, Status, TaskState, announce, sealed};
 use super::{guard_context, history, resolve_alias};
-use crate::definition::{Act, PlatformCatalog};
+use crate::definition::{Act, Env};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
@@ -12,7 +12,7 @@ use crate::json_logic;
 use crate::properties::Completeness;
 use crate::route::ActionField;
 use crate::view::representation;
-use formwork_core_model::{ActorId, ErrorCode, InstanceKey, Json, Kind};
+use formwork_core_model::{ActorId, ErrorCode, Json, Kind};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
@@ -97,7 +97,7 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         by: Mover::without_runtime(Some(act.actor_kind.into()), act.actor, &act.object),
         cause: history::Cause::default(),
     };
-    if let Moved::Done(task) = transition(tx, act.catalog, act.key, &act.object, &request)? {
+    if let Moved::Done(task) = transition(tx, act.env, &act.object, &request)? {
         return representation(act.entry, &task);
     }
     let message = format!(
@@ -105,7 +105,7 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         request.transition
     );
     Err(conflict(
-        &WorkflowVersion::load(tx, act.key, &act.object)?,
+        &WorkflowVersion::load(tx, act.env.key, &act.object)?,
         &TaskState::from_task(&act.object)?,
         message,
     ))
@@ -120,14 +120,13 @@ fn conflict(machine: &WorkflowVersion, task_state: &TaskState, message: String) 
 }
 
 /// Takes a transition. A refusal comes before any write, so a caller may go on with its transaction.
-pub(crate) fn transition(
+pub fn transition(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     request: &Move,
 ) -> Result<Moved, DomainError> {
-    let machine = WorkflowVersion::load(tx, key, task)?;
+    let machine = WorkflowVersion::load(tx, env.key, task)?;
     let task_state = TaskState::from_task(task)?;
     let id = &task.id;
     let name = &*request.transition;
@@ -158,7 +157,8 @@ pub(crate) fn transition(
         return Err(conflict(&machine, &task_state, message));
     }
     history::check_comment(request.comment.as_deref())?;
-    let mut properties = Document::from_object(task)?.open_whole(key, &task.id)?.properties.expose().clone();
+    let mut properties =
+        Document::from_object(task)?.open_whole(env.key, &task.id)?.properties.expose().clone();
     // The guard reads the changed payload, which is not stored yet.
     if let Some(changes) = &request.payload {
         properties["payload"] = merged(&properties, changes);
@@ -182,15 +182,15 @@ pub(crate) fn transition(
     }
     // The writes begin here, after all checks.
     let task = match &request.payload {
-        Some(changes) => &write_payload(tx, catalog, key, task, changes, &request.by.actor)?,
+        Some(changes) => &write_payload(tx, env, task, changes, &request.by.actor)?,
         None => task,
     };
-    let task = enter(tx, catalog, key, task, task_state, &machine, definition.to, &request.by)?;
+    let task = enter(tx, env, task, task_state, &machine, definition.to, &request.by)?;
     let entry = history::Entry { transition: Some(name), from_state: &from, to_state: definition.to };
-    entry.write(tx, catalog, key, &task, request.comment.as_deref(), &request.by, &request.cause)?;
-    announce(tx, catalog, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
+    entry.write(tx, env, &task, request.comment.as_deref(), &request.by, &request.cause)?;
+    announce(tx, env, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
     if machine.is_terminal(definition.to) {
-        announce(tx, catalog, key, &task, "closed", json!({}))?;
+        announce(tx, env, &task, "closed", json!({}))?;
     }
     Ok(Moved::Done(task))
 }
@@ -203,32 +203,30 @@ fn merged(properties: &Json, changes: &Map<String, Json>) -> Json {
 }
 
 /// Writes members of a task's payload, by the same rules as any change of it.
-pub(crate) fn write_payload(
+pub fn write_payload(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     changes: &Map<String, Json>,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
     let payload =
-        merged(Document::from_object(task)?.open_whole(key, &task.id)?.properties.expose(), changes);
+        merged(Document::from_object(task)?.open_whole(env.key, &task.id)?.properties.expose(), changes);
     let given = WriteInput::plain(json!({ "payload": payload }), Completeness::Partial, actor);
-    draft::update(tx, catalog, catalog.require(&task.type_name)?, key, task.clone(), &given, &[])
+    draft::update(tx, env, env.catalog.require(&task.type_name)?, task.clone(), &given, &[])
 }
 
 /// Makes a task wait for an approval. Nothing that the request brings takes effect before it is approved.
-pub(crate) fn hold(
+pub fn hold(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     request: Move,
     approval_id: String,
 ) -> Result<StoredObject, DomainError> {
     let task_state = TaskState::from_task(task)?;
     let Move { transition, payload, by, .. } = request;
-    let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
+    let context = by.tool_context.map(|context| sealed(env.key, &task.id, &context));
     let gate = Gate {
         approval_id,
         transition,
@@ -236,7 +234,7 @@ pub(crate) fn hold(
         caller: by.runs_as.unwrap_or_else(|| task_state.caller.clone()),
         tool_context: context.unwrap_or_else(|| task_state.tool_context.clone()),
     };
-    TaskState { gate: Some(gate), ..task_state }.store(tx, catalog, key, task)
+    TaskState { gate: Some(gate), ..task_state }.save(tx, env, task)
 }
 
 /// The mover for a decision on an approval.
@@ -247,19 +245,18 @@ fn decider(actor: &ActorId) -> Mover {
 
 /// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the
 /// approver. If the transition is refused by now, the task stays, and its history and an event say why.
-pub(crate) fn approve(
+pub fn approve(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     approver: &ActorId,
 ) -> Result<(), DomainError> {
     let mut task_state = TaskState::from_task(task)?;
     // The wait is cleared and stored first, because `transition` refuses a task that waits.
     let Some(gate) = task_state.gate.take() else { return Ok(()) };
-    let task = task_state.store(tx, catalog, key, task)?;
+    let task = task_state.save(tx, env, task)?;
     let context =
-        TaskState { tool_context: gate.tool_context, ..task_state }.open_tool_context(key, &task.id);
+        TaskState { tool_context: gate.tool_context, ..task_state }.open_tool_context(env.key, &task.id);
     let request = Move {
         transition: gate.transition,
         payload: gate.payload,
@@ -267,20 +264,18 @@ pub(crate) fn approve(
         by: Mover { runs_as: Some(gate.caller), tool_context: context, ..decider(approver) },
         cause: history::Cause::default(),
     };
-    let Err(error) = transition(tx, catalog, key, &task, &request) else { return Ok(()) };
+    let Err(error) = transition(tx, env, &task, &request) else { return Ok(()) };
     let DomainError::Refused { code, message, .. } = error else { return Err(error) };
     release(
         tx,
-        catalog,
-        key,
+        env,
         &task,
         &format!("Approved with {}, but not taken: {message}", gate.approval_id),
         approver,
     )?;
     announce(
         tx,
-        catalog,
-        key,
+        env,
         &task,
         "approval_failed",
         json!({ "transition": request.transition, "errorCode": code }),
@@ -288,18 +283,17 @@ pub(crate) fn approve(
 }
 
 /// Ends a task's wait for an approval without moving it, and notes why in its history.
-pub(crate) fn release(
+pub fn release(
     tx: &mut dyn DomainTx,
-    catalog: &PlatformCatalog,
-    key: &InstanceKey,
+    env: Env<'_>,
     task: &StoredObject,
     why: &str,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let task_state = TaskState { gate: None, ..TaskState::from_task(task)? };
-    let task = task_state.store(tx, catalog, key, task)?;
+    let task = task_state.save(tx, env, task)?;
     let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
     let entry =
         history::Entry { transition: None, from_state: &task_state.state, to_state: &task_state.state };
-    entry.write(tx, catalog, key, &task, Some(&why), &decider(actor), &history::Cause::default())
+    entry.write(tx, env, &task, Some(&why), &decider(actor), &history::Cause::default())
 }

@@ -112,7 +112,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         ensure_not_ingested(&source)?;
         tx.audit(permit)?;
         tx.wake();
-        let object = ingested::create(tx.raw, tx.key, &source, properties, &state, &actor)?;
+        let object = ingested::create(tx.raw, tx.env, &source, properties, &state, &actor)?;
         Ok(Record { object, project: source.project })
     });
     answer(&runtime, created.await?, wait).await
@@ -138,7 +138,7 @@ async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             return tx.update(document, json!(chunking), &stored.actor);
         };
         tx.wake();
-        let object = Attempt::begin(before, stored, chunking).save(tx.raw, tx.key, &document)?;
+        let object = Attempt::begin(before, stored, chunking).save(tx.raw, tx.env, &document)?;
         Ok(Record { object, project: document.project })
     });
     answer(&runtime, begun.await?, wait).await

@@ -180,12 +180,12 @@ async fn suspend_or_finish(
             }
             let run = change.write(tx, &run, progress.as_ref())?;
             if change.status == Status::Failed {
-                runs::withdraw_approvals(tx.raw, tx.key, &run)?;
+                runs::withdraw_approvals(tx.raw, tx.env, &run)?;
             }
             if let Some(parent) = facts.parent_run_id
                 && has_ended
             {
-                runs::wake(tx.raw, tx.key, &parent)?;
+                runs::wake(tx.raw, tx.env, &parent)?;
             }
             if has_ended || is_news { announce(tx, &run, &change.status.name()) } else { Ok(()) }
         })

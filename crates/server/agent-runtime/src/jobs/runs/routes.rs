@@ -230,7 +230,7 @@ pub(crate) fn approval_decided(
         next = facts.parent_run_id;
     }
     tx.wake();
-    Ok(work::runs::wake(tx.raw, tx.key, run)?)
+    Ok(work::runs::wake(tx.raw, tx.env, run)?)
 }
 
 /// Continues a run in the background after a decision, so that no worker is needed, and waits briefly for it to end or

@@ -46,7 +46,7 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
             let task = ActorId::from(&*lease.id);
             let cancel = move |tx: &mut Tx<'_>| {
                 let is_awaited = !tasks::awaiting(tx.raw, &run)?.is_empty();
-                Ok(if is_awaited { Ok(()) } else { tasks::cancel_run(tx.raw, tx.key, &run, &task) }?)
+                Ok(if is_awaited { Ok(()) } else { tasks::cancel_run(tx.raw, tx.env, &run, &task) }?)
             };
             runtime.write(cancel).await
         }
@@ -67,7 +67,7 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     if task_state.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
-    let machine = WorkflowVersion::load(tx.raw, tx.key, &task)?;
+    let machine = WorkflowVersion::load(tx.raw, tx.env.key, &task)?;
     let is_due =
         task_state.awaited_run().is_some() || task_state.attempt.is_some_and(|attempt| attempt.due <= now);
     let due_attempt = if is_due { task_state.attempt } else { None };
@@ -81,11 +81,11 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     if task_state.approvals.is_empty() {
         let kind = action.dispatch.target.work();
         // The run's id is stored before the run, so that a move can cancel it and a takeover finds it.
-        let id = (kind == Work::OrchestrationRun).then(|| derived_id(tx.key, "orch_run", &key));
+        let id = (kind == Work::OrchestrationRun).then(|| derived_id(tx.env.key, "orch_run", &key));
         let id = task_state.awaited_run().map(str::to_owned).or(id);
         let attempt = action.retry.map(|_| attempt.number);
         task_state.active_dispatch = Some(ActiveDispatch { kind, id, status: Automation::Running, attempt });
-        task.object = task_state.save(tx.raw, tx.key, &task)?;
+        task.object = task_state.save(tx.raw, tx.env, &task)?;
     }
     let secrets = machine.secrets_of(&task_state.state);
     Ok(Some(Job { task, task_state, dispatch: action.dispatch, secrets, key }))
@@ -94,8 +94,8 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
 /// Sends `tasks.stalled`, once for each stay in a state.
 fn stall(tx: &mut Tx<'_>, task: &Record) -> Result<Record> {
     let task_state = TaskState { stalls_at: None, ..TaskState::from_task(task)? };
-    let object = task_state.save(tx.raw, tx.key, task)?;
-    tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": task_state.state }))?;
+    let object = task_state.save(tx.raw, tx.env, task)?;
+    tasks::announce(tx.raw, tx.env, &object, "stalled", json!({ "state": task_state.state }))?;
     tx.wake();
     Ok(Record { object, project: task.project.clone() })
 }

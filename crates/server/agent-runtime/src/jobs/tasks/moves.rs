@@ -21,7 +21,7 @@ pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Reco
         );
         return Err(Error::new(Code::TaskAutomationChainLimit, message).with("limit", LONGEST_CHAIN));
     }
-    let object = match tasks::transition(tx.raw, tx.key, task, &request)? {
+    let object = match tasks::transition(tx.raw, tx.env, task, &request)? {
         Moved::Done(object) => object,
         Moved::NeedsApproval(to) => {
             let subject =
@@ -38,7 +38,7 @@ pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Reco
             };
             let approval = filing.write(tx, &task.project, &request.by.actor)?;
             // The task stays in its state, and keeps the request until the approval is decided.
-            tasks::hold(tx.raw, tx.key, task, request, approval.object.id)?
+            tasks::hold(tx.raw, tx.env, task, request, approval.object.id)?
         }
     };
     tx.wake();
@@ -53,13 +53,13 @@ pub(crate) fn decided(tx: &mut Tx<'_>, id: &str, approval: &Approval) -> Result<
     for task in tasks::awaiting(tx.raw, id)? {
         let why = match (approval.status, &approval.resolution_reason) {
             (Status::Approved, _) => {
-                tasks::approve(tx.raw, tx.key, &task, &actor)?;
+                tasks::approve(tx.raw, tx.env, &task, &actor)?;
                 continue;
             }
             (Status::Rejected, Some(reason)) => format!("Approval {id} was rejected: {reason}"),
             _ => format!("Approval {id} expired."),
         };
-        tasks::release(tx.raw, tx.key, &task, &why, &actor)?;
+        tasks::release(tx.raw, tx.env, &task, &why, &actor)?;
     }
     tx.wake();
     Ok(())

@@ -47,7 +47,7 @@ struct Settling {
 /// Stores the outcome of an attempt, and then waits, retries or takes a transition. This ends the claim on the task.
 pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
     let task_state = TaskState::from_task(task)?;
-    let action = WorkflowVersion::load(tx.raw, tx.key, task)?.action(&task_state.state).ok().flatten();
+    let action = WorkflowVersion::load(tx.raw, tx.env.key, task)?.action(&task_state.state).ok().flatten();
     let action =
         action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
     let tool_id =
@@ -118,7 +118,7 @@ impl Settling {
         if status != Automation::Running {
             self.task_state.approvals.clear();
         }
-        self.task.object = self.task_state.save(tx.raw, tx.key, &self.task)?;
+        self.task.object = self.task_state.save(tx.raw, tx.env, &self.task)?;
         Ok(self.task_state.schedule(tx.raw, &self.task.id)?)
     }
 
@@ -131,7 +131,7 @@ impl Settling {
 
     /// Emits the event `tasks.<what>`, with `more` added to its data.
     fn announce(&self, tx: &mut Tx<'_>, what: &str, more: Json) -> Result<()> {
-        Ok(tasks::announce(tx.raw, tx.key, &self.task, what, more)?)
+        Ok(tasks::announce(tx.raw, tx.env, &self.task, what, more)?)
     }
 
     /// Records a failed attempt. Schedules a retry if one is allowed, and otherwise takes the `on_failure` transition.
@@ -202,7 +202,7 @@ impl Settling {
         }
         if !writes.is_empty() {
             self.task.object =
-                tasks::write_payload(tx.raw, tx.key, &self.task, &writes, &self.mover()?.actor)?;
+                tasks::write_payload(tx.raw, tx.env, &self.task, &writes, &self.mover()?.actor)?;
         }
         for route in self.action.on_complete.iter().flatten() {
             if route.when.as_ref().map_or(Ok(true), |when| logic::holds(when, data))? {

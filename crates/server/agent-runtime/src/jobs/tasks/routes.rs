@@ -121,10 +121,10 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         ..mover(&call, &caller, &kept(&caller, &project), tool_context.as_ref())?
     };
     let created = runtime.write(move |tx| {
-        let task = tasks::create(tx.raw, tx.key, &project, properties.into(), state.as_deref(), &by)?;
+        let task = tasks::create(tx.raw, tx.env, &project, properties.into(), state.as_deref(), &by)?;
         // The refusal undoes the transaction.
         if let Some(state) = state.filter(|state| {
-            WorkflowVersion::load(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state))
+            WorkflowVersion::load(tx.raw, tx.env.key, &task).is_ok_and(|machine| !machine.has_state(state))
         }) {
             return Err(Error::new(
                 Code::TaskStateNotFound,

@@ -54,7 +54,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// Creates a firing of the trigger, and queues it.
 fn enqueue(tx: &mut Tx<'_>, trigger: &Record, firing: &NewFiring<'_>) -> Result<Record> {
-    let object = firing.record(tx.raw, tx.key, trigger)?;
+    let object = firing.record(tx.raw, tx.env, trigger)?;
     queue::push(tx.raw, Kind::Firing, &object.id)?;
     Ok(Record { object, project: trigger.project.clone() })
 }
@@ -108,7 +108,7 @@ pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<(
                 other => drop(other?),
             }
             tx.wake();
-            Ok(work::reschedule(tx.raw, tx.key, &trigger)?)
+            Ok(work::reschedule(tx.raw, tx.env.key, &trigger)?)
         })
         .await
 }
