@@ -86,6 +86,17 @@ impl<L> Tree<L> {
         self.walk(&mut Path::root(), visit);
     }
 
+    /// Its leaves, in the order of [`for_each_leaf`](Self::for_each_leaf).
+    pub fn leaves(&self) -> std::vec::IntoIter<&L> {
+        let leaves = match self {
+            Self::Plain(_) => Vec::new(),
+            Self::Leaf(leaf) => vec![leaf],
+            Self::Array(items) => items.iter().flat_map(Self::leaves).collect(),
+            Self::Object(members) => members.values().flat_map(Self::leaves).collect(),
+        };
+        leaves.into_iter()
+    }
+
     fn walk(&self, path: &mut Path, visit: &mut impl FnMut(&Path, &L)) {
         match self {
             Self::Plain(_) => {}

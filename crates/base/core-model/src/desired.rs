@@ -47,6 +47,13 @@ pub struct StackDesired {
     pub deleted_first: Vec<RowId>,
 }
 
+impl Desired {
+    /// The resources of all stacks.
+    pub fn resources(&self) -> impl Iterator<Item = &ResourceDesired> + Clone {
+        self.stacks.iter().flat_map(|stack| &stack.resources)
+    }
+}
+
 impl StackDesired {
     /// An empty stack: planning it removes all of its resources.
     pub fn nothing(id: StackId, key: StackKey, ownership: Ownership, matching: Matching) -> Self {

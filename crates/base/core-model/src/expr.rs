@@ -27,6 +27,24 @@ pub enum ExprLeaf {
 impl Leaf for ExprLeaf {}
 
 impl ExprLeaf {
+    /// The parts of a template, or the operands of a formula.
+    pub fn parts(&self) -> &[Part] {
+        if let Self::Template(parts) | Self::Formula(_, parts) = self { parts } else { &[] }
+    }
+
+    /// The references in it, also those of a value that is set once.
+    pub fn references(&self) -> Vec<&Ref> {
+        match self {
+            Self::Ref(reference) => vec![reference],
+            Self::Once(inner) => references_in(inner).collect(),
+            _ => self
+                .parts()
+                .iter()
+                .filter_map(|part| if let Part::Ref(to) = part { Some(to) } else { None })
+                .collect(),
+        }
+    }
+
     /// The value of a template or a formula; `None` for any other leaf, if it needs a secret or an operand that
     /// `resolve` does not know, or if it fails.
     pub fn computed(&self, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
@@ -64,4 +82,9 @@ pub enum Part {
     Ref(Ref),
     /// A secret, written as text.
     Secret(Secret<Json>),
+}
+
+/// The references anywhere in a declared value.
+pub fn references_in(value: &Expr) -> impl Iterator<Item = &Ref> {
+    value.leaves().flat_map(ExprLeaf::references)
 }

@@ -76,11 +76,8 @@ impl Row {
         if !self.references.contains(source) {
             return false;
         }
-        let mut takes = self.declared_metadata().texts_slot().is_some();
-        object.sent.for_each_leaf(&mut |_, leaf| {
-            takes |= matches!(leaf, StoredLeaf::Held { row, .. } if row == source);
-        });
-        takes
+        let is_held = |leaf: &StoredLeaf| matches!(leaf, StoredLeaf::Held { row, .. } if row == source);
+        self.declared_metadata().texts_slot().is_some() || object.sent.leaves().any(is_held)
     }
 
     /// The paths of its secret strings that a later declaration, with this metadata, builds from the same

@@ -33,17 +33,29 @@ pub enum InputLeaf {
 impl InputLeaf {
     /// Visits its references, in order.
     pub fn for_each_ref(&self, visit: &mut dyn FnMut(&BoundRef)) {
-        match self {
-            Self::Ref(bound) => visit(bound),
-            Self::Template(parts) | Self::Formula(_, parts) => {
-                for part in parts {
-                    if let InputPart::Ref(bound) = part {
-                        visit(bound);
-                    }
-                }
-            }
-            Self::Secret { .. } | Self::Kept(_) => {}
-        }
+        self.references().for_each(visit);
+    }
+
+    /// The references in it.
+    pub fn references(&self) -> impl Iterator<Item = &BoundRef> {
+        let own = if let Self::Ref(bound) = self { Some(bound) } else { None };
+        let parts = self.parts().iter();
+        own.into_iter()
+            .chain(parts.filter_map(|part| if let InputPart::Ref(bound) = part { Some(bound) } else { None }))
+    }
+
+    /// The slots of the secrets that it states.
+    pub fn slots(&self) -> impl Iterator<Item = &SlotId> {
+        let own = if let Self::Secret { slot, .. } = self { Some(slot) } else { None };
+        let parts = self.parts().iter();
+        own.into_iter().chain(
+            parts
+                .filter_map(|part| if let InputPart::Secret { slot, .. } = part { Some(slot) } else { None }),
+        )
+    }
+
+    fn parts(&self) -> &[InputPart] {
+        if let Self::Template(parts) | Self::Formula(_, parts) = self { parts } else { &[] }
     }
 }
 

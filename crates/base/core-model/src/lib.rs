@@ -73,7 +73,7 @@ pub use diagnostic::{Diagnostic, Diagnostics, Subject};
 pub use diagnostic_detail::DiagnosticDetail;
 pub use duration::parse_duration;
 pub use edits::{EditRole, EditSource};
-pub use expr::{Expr, ExprLeaf, Part};
+pub use expr::{Expr, ExprLeaf, Part, references_in};
 pub use formula::Formula;
 pub use group::{InnerAction as ObjectAction, ObjectChange};
 pub use hints::{
@@ -90,7 +90,9 @@ pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Out
 pub use lifecycle::Lifecycle;
 pub use metadata::{Metadata, RowMetadata};
 pub use moves::MoveSource;
-pub use omitted_secrets::{is_digest, omits_secret, omitted_secrets, secret_digest_at, secret_paths_of};
+pub use omitted_secrets::{
+    digests_in, is_digest, omits_secret, omitted_secrets, secret_digest_at, secret_paths_of,
+};
 pub use pinned_type::PinnedType;
 pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,

@@ -1,6 +1,6 @@
 //! The secrets in a provider's response: those that are digests, and those that [`OMITTED_SECRETS`] stands in for.
 
-use crate::{Digest, InstanceKey, Json, OMITTED_SECRETS, Path, Segment, Stored, canonical_bytes};
+use crate::{Digest, InstanceKey, Json, OMITTED_SECRETS, Path, Segment, Stored, StoredLeaf, canonical_bytes};
 
 /// The digests that stand in for the secrets which a response leaves out, in the shape of its properties.
 pub fn omitted_secrets(response: &Stored) -> Option<Stored> {
@@ -57,14 +57,17 @@ fn secret_part<'t>(mut tree: &'t Stored, path: &Path) -> Option<&'t Stored> {
             _ => return None,
         };
     }
-    let mut has_secret = false;
-    tree.for_each_leaf(&mut |_, leaf| has_secret |= leaf.digest().is_some());
-    has_secret.then_some(tree)
+    digests_in(tree).next().map(|_| tree)
 }
 
 /// Whether a [comparable](crate::Stored::comparable) value stands for a secret.
 pub fn is_digest(value: &Json) -> bool {
     value.get("\0digest").is_some()
+}
+
+/// The digests of the secrets in a value.
+pub fn digests_in(value: &Stored) -> impl Iterator<Item = Digest> {
+    value.leaves().filter_map(StoredLeaf::digest)
 }
 
 #[cfg(test)]

@@ -6,10 +6,9 @@
 
 use crate::group::{GroupChanges, destroyed_objects, is_unplanned};
 use crate::{
-    BoundRef, DeletionPolicy, EditRole, Generation, InputLeaf, InputPart, Inputs, Label, Metadata, NativeId,
-    ObjectAction, ObjectChange, OnFailure, OperationKind, Ownership, Path, PinnedType, PlanHash, Planned,
-    ProjectId, RefPath, RowId, SourceRange, StackId, StackKey, StepId, Stored, TargetRev, TypeName,
-    canonical_bytes, sha256_hex,
+    DeletionPolicy, EditRole, Generation, Inputs, Label, Metadata, NativeId, ObjectAction, ObjectChange,
+    OnFailure, OperationKind, Ownership, Path, PinnedType, PlanHash, Planned, ProjectId, RefPath, RowId,
+    SourceRange, StackId, StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -251,16 +250,8 @@ impl Step {
     pub fn naming_properties(&self) -> Vec<Path> {
         let mut properties = Vec::new();
         let Some(inputs) = &self.inputs else { return properties };
-        let names = |bound: &BoundRef| self.rereads_after.contains(&bound.row);
         inputs.for_each_leaf(&mut |path, leaf| {
-            let is_naming = match leaf {
-                InputLeaf::Ref(bound) => names(bound),
-                InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-                    parts.iter().any(|part| matches!(part, InputPart::Ref(bound) if names(bound)))
-                }
-                InputLeaf::Secret { .. } | InputLeaf::Kept(_) => false,
-            };
-            if is_naming {
+            if leaf.references().any(|bound| self.rereads_after.contains(&bound.row)) {
                 properties.push(path.segments().iter().take(1).cloned().collect());
             }
         });

@@ -3,7 +3,7 @@
 //! An undo sends values that no declaration has, such as a provider's default or a change from outside. They must not
 //! come to count as declared: a default stays undeclared, a reference stays one, and drift stays drift.
 
-use crate::{Digest, Object, Path, Segment, Step, Stored, Tree};
+use crate::{Object, Path, Segment, Step, Stored, Tree, digests_in};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
@@ -41,18 +41,12 @@ impl RecordedValues {
         for (record, values) in [(&mut object.sent, &self.sent), (&mut object.echo, &self.echo)] {
             for (path, value) in values {
                 let edited = with_value(record, path, value.clone());
-                if secrets(&edited) == secrets(record) {
+                if digests_in(&edited).eq(digests_in(record)) {
                     *record = edited;
                 }
             }
         }
     }
-}
-
-fn secrets(value: &Stored) -> Vec<Digest> {
-    let mut digests = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
-    digests
 }
 
 /// A tree with a value at a path, or without that member. It stays the same if the path's parent is missing.

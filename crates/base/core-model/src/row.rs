@@ -4,9 +4,9 @@
 
 use crate::group::{RESOURCES, inner_addresses, type_in};
 use crate::{
-    BoundRef, ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label,
-    NativeId, OperationId, Path, RefTarget, RowId, RowMetadata, RowStatus, StackId, Step, StepId, Stored,
-    TargetName, Timestamp, TypeName,
+    ClientToken, DeletionPolicy, Digest, Failure, Generation, InputLeaf, InstanceKey, IntentKind, Json,
+    Label, NativeId, OperationId, Path, RefTarget, RowId, RowMetadata, RowStatus, StackId, Step, StepId,
+    Stored, TargetName, Timestamp, TypeName,
 };
 use formwork_rules::Law;
 use serde::{Deserialize, Serialize};
@@ -323,12 +323,11 @@ impl Row {
     pub fn bind_references(&mut self, step: &Step, minted: &[RowId]) {
         self.referents.retain(|_, id| self.references.contains(id));
         let Some(inputs) = &step.inputs else { return };
-        let mut bind = |bound: &BoundRef| {
+        for bound in inputs.leaves().flat_map(InputLeaf::references) {
             if let (Some(name), Some(id)) = (name_of(&bound.reference.to), bound.row.id(minted)) {
                 self.referents.insert(name, id.clone());
             }
-        };
-        inputs.for_each_leaf(&mut |_, leaf| leaf.for_each_ref(&mut bind));
+        }
     }
 }
 

@@ -152,13 +152,6 @@ fn is_user(key: &str) -> bool {
     USERS.iter().any(|name| key.eq_ignore_ascii_case(name))
 }
 
-/// Whether any leaf of a tree satisfies the predicate.
-pub(super) fn has_leaf<L>(value: &Tree<L>, predicate: impl Fn(&L) -> bool) -> bool {
-    let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| found |= predicate(leaf));
-    found
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

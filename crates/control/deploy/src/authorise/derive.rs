@@ -3,8 +3,8 @@
 //!
 //! The project's shared targets are the rows of an internal stack, the target stack.
 
-use super::address::{Connection, has_leaf};
-use super::list::{Effect, Effects, each_ref};
+use super::address::Connection;
+use super::list::{Effect, Effects};
 use super::targets::configures;
 use crate::authorise::EffectAuthoriser;
 use crate::shared::provisional_rows::is_provisional;
@@ -12,9 +12,9 @@ use crate::shared::targets::is_target_named;
 use crate::shared::targets::replacement::changed_keys;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
-    Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Object, Path, Plan, ProjectId,
-    Ref, RefPath, RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf,
-    TARGET_STACK, Visibility, is_target_stack, secret_paths_of, target_stack,
+    Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, Label, Object, Path, Plan, ProjectId, Ref, RefPath,
+    RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TARGET_STACK,
+    Visibility, digests_in, is_target_stack, references_in, secret_paths_of, target_stack,
 };
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,12 +43,10 @@ impl EffectAuthoriser {
                 for (on, _) in resource.dependencies() {
                     effects.add_reference(name, &Ref::to(on), || false);
                 }
-                resource.properties.for_each_leaf(&mut |_, leaf| {
-                    each_ref(leaf, &mut |reference| {
-                        let is_secret = || self.is_secret(&desired.project, &stack.id, reference, &sealed);
-                        effects.add_reference(name, reference, is_secret);
-                    });
-                });
+                for reference in references_in(&resource.properties) {
+                    let is_secret = || self.is_secret(&desired.project, &stack.id, reference, &sealed);
+                    effects.add_reference(name, reference, is_secret);
+                }
             }
             for target in used {
                 effects.add_use(target.as_str());
@@ -68,13 +66,10 @@ impl EffectAuthoriser {
         let sealed = LazyCell::new(|| SecretPaths::from_rows(rows));
         for (stack, value) in outputs {
             let within = self.services.conventions.stack_id(project, stack);
-            value.for_each_leaf(&mut |_, leaf| {
-                each_ref(leaf, &mut |reference| {
-                    effects.add_reference(stack, reference, || {
-                        self.is_secret(project, &within, reference, &sealed)
-                    });
-                });
-            });
+            for reference in references_in(value) {
+                effects
+                    .add_reference(stack, reference, || self.is_secret(project, &within, reference, &sealed));
+            }
         }
         effects
     }
@@ -96,7 +91,7 @@ impl EffectAuthoriser {
             let is_own = target.handling.follows.is_none();
             let changes = stored
                 .is_none_or(|sent| !changed_keys(&target.properties, sent, &self.services.key).is_empty());
-            let is_literal = !has_leaf(&target.properties, |leaf| !matches!(leaf, ExprLeaf::Secret(_)));
+            let is_literal = target.properties.leaves().all(|leaf| matches!(leaf, ExprLeaf::Secret(_)));
             // Where only the plan can show whether the target changes, the effect is marked as possible.
             if is_own && changes {
                 effects.add(Effect::ChangeTarget(label.clone()));
@@ -179,15 +174,13 @@ impl EffectAuthoriser {
                 used.insert(&step.target.name);
             }
             let Some((inputs, name)) = step.inputs.as_ref().zip(names.get(&step.stack)) else { continue };
-            inputs.for_each_leaf(&mut |_, leaf| {
-                for BoundRef { reference, row } in bound_references(leaf) {
-                    let is_secret = || {
-                        self.is_secret(&plan.project, &step.stack, reference, &sealed)
-                            || matches!(row, RowRef::Existing(id) if sealed.selects_secret(id, reference))
-                    };
-                    effects.add_reference(name, reference, is_secret);
-                }
-            });
+            for BoundRef { reference, row } in inputs.leaves().flat_map(InputLeaf::references) {
+                let is_secret = || {
+                    self.is_secret(&plan.project, &step.stack, reference, &sealed)
+                        || matches!(row, RowRef::Existing(id) if sealed.selects_secret(id, reference))
+                };
+                effects.add_reference(name, reference, is_secret);
+            }
         }
         for target in used {
             effects.add_use(target.as_str());
@@ -303,7 +296,7 @@ fn keeps_secret(declared: &Expr, stored: &Stored) -> bool {
     let mut keeps = false;
     declared.for_each_leaf(&mut |path, leaf| {
         keeps |= matches!(leaf, ExprLeaf::KeepPrevious | ExprLeaf::Once(_))
-            && stored.at(path).is_some_and(|kept| has_leaf(&kept, |leaf| leaf.digest().is_some()));
+            && stored.at(path).is_some_and(|kept| digests_in(&kept).next().is_some());
     });
     keeps
 }
@@ -321,17 +314,5 @@ pub(super) fn uses_target(step: &Step) -> bool {
         | Action::Read
         | Action::Record
         | Action::Resolve => true,
-    }
-}
-
-/// The references in one leaf of a step's inputs, each with the row that it resolves to.
-fn bound_references(leaf: &InputLeaf) -> Vec<&BoundRef> {
-    match leaf {
-        InputLeaf::Ref(bound) => vec![bound],
-        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts
-            .iter()
-            .filter_map(|part| if let InputPart::Ref(bound) = part { Some(bound) } else { None })
-            .collect(),
-        InputLeaf::Secret { .. } | InputLeaf::Kept(_) => Vec::new(),
     }
 }

@@ -3,7 +3,7 @@
 use super::address::Connection;
 use super::owning_credential::TargetOwner;
 use formwork_core_model::{
-    Expr, ExprLeaf, Part, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK,
+    Expr, ExprLeaf, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK, references_in,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -118,9 +118,9 @@ impl Effects {
 
     /// Adds the references in a value that is only shown, such as an output.
     pub fn add_shown(&mut self, stack: &str, value: &Expr) {
-        value.for_each_leaf(&mut |_, leaf| {
-            each_ref(leaf, &mut |reference| self.add_reference(stack, reference, || false));
-        });
+        for reference in references_in(value) {
+            self.add_reference(stack, reference, || false);
+        }
     }
 
     /// Adds the effects of sending the stored properties of a stack's rows again.
@@ -180,16 +180,5 @@ impl From<Effect> for Effects {
 
 /// Visits the references of a declared leaf.
 pub fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
-    match leaf {
-        ExprLeaf::Ref(reference) => visit(reference),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| each_ref(leaf, visit)),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    }
+    leaf.references().into_iter().for_each(visit);
 }

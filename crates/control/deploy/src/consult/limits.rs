@@ -6,7 +6,7 @@
 //! Whoever compares a source with a review may repeat the questions of its submission, in the way that they were asked.
 
 use super::{ProviderPlanCache, ProviderPlanner};
-use crate::authorise::{AuthorisedCaller, each_ref};
+use crate::authorise::AuthorisedCaller;
 use crate::sent_code::ConfinedCall;
 use crate::shared::request::Asked;
 use crate::shared::targets::adjustment::plans_adjustment;
@@ -15,7 +15,8 @@ use formwork_core_model::group::is_module_call;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    Desired, Json, Label, Planned, RefTarget, ResourceKind, Row, RowId, TargetName, is_target_stack,
+    Desired, Json, Label, Planned, RefTarget, ResourceKind, Row, RowId, StackKey, TargetName,
+    is_target_stack, references_in,
 };
 use formwork_planner::{Piece, PlanRequest, Question, QuestionValue};
 use formwork_services::error::ControlError;
@@ -200,18 +201,11 @@ fn may_be_limited(request: &PlanRequest<'_>, question: &Question) -> bool {
 
 /// Whether a declaration refers to a resource of another declared stack.
 fn has_reference_between_stacks(desired: &Desired) -> bool {
-    let mut found = false;
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            resource.properties.for_each_leaf(&mut |_, leaf| {
-                each_ref(leaf, &mut |reference| {
-                    let RefTarget::Resource { stack: Some(key), .. } = &reference.to else { return };
-                    found |= *key != stack.key && desired.stacks.iter().any(|other| other.key == *key);
-                });
-            });
-        }
-    }
-    found
+    desired.stacks.iter().any(|stack| {
+let is_other_stack = |key: &StackKey| *key != stack.key && desired.stacks.iter().any(|other| other.key == *key);
+let mut references = stack.resources.iter().flat_map(|resource| references_in(&resource.properties));
+references.any(|reference| matches!(&reference.to, RefTarget::Resource { stack: Some(key), .. } if is_other_stack(key)))
+})
 }
 
 /// Marks the declared settings of a question's target as ones that may be used only in a sandbox.

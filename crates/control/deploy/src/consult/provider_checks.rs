@@ -36,8 +36,7 @@ impl ProviderPlanner {
         principal: &Principal,
         desired: &Desired,
     ) -> Result<Diagnostics, ControlError> {
-        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        self.ask_handlers_of(principal, desired, resources).await
+        self.ask_handlers_of(principal, desired, desired.resources()).await
     }
 
     /// Like [`ask_handlers`](Self::ask_handlers), but only for the given resources.

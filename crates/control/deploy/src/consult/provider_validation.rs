@@ -25,9 +25,9 @@ impl ProviderPlanner {
         principal: &Principal,
         desired: &Desired,
     ) -> Result<Diagnostics, ControlError> {
-        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        self.versions.check_installed(resources.clone().map(|resource| &resource.type_name))?;
-        let asked: Vec<_> = resources
+        self.versions.check_installed(desired.resources().map(|resource| &resource.type_name))?;
+        let asked: Vec<_> = desired
+            .resources()
             .filter_map(|resource| {
                 Some((resource, self.services.catalog.provider_of(&namespace_of(resource)?)?))
             })

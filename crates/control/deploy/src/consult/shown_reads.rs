@@ -4,10 +4,12 @@
 //! would then never match. It is therefore made with the values that it was shown with; its operation renews the
 //! credentials. The same holds for the files that it carries, which a build may replace while the user reads the plan.
 
-use crate::authorise::{AuthorisedCaller, each_ref};
+use crate::authorise::AuthorisedCaller;
 use crate::consult::{ProviderPlanCache, ProviderPlanner};
 use crate::shared::request::Asked;
-use formwork_core_model::{ActorId, Desired, FileContent, NativeId, PlanHash, RefTarget, Timestamp};
+use formwork_core_model::{
+    ActorId, Desired, FileContent, NativeId, PlanHash, RefTarget, Timestamp, references_in,
+};
 use formwork_engine::FreshPrivate;
 use formwork_planner::{GroupReads, Opinion, Question, QuestionKey, data_id};
 use formwork_plugin::Private;
@@ -42,17 +44,9 @@ impl TargetRead {
         fresh: &FreshPrivate,
     ) -> Option<Self> {
         let id = data_id(opinion.values.as_ref()?);
-        let mut is_referred_to = false;
-        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        for target in resources.filter(|resource| resource.is_target()) {
-            target.properties.for_each_leaf(&mut |_, leaf| {
-                each_ref(leaf, &mut |reference| {
-                    is_referred_to |=
-                        matches!(&reference.to, RefTarget::Resource { label, .. } if *label == question.label);
-                });
-            });
-        }
-        if !is_referred_to {
+        let targets = desired.resources().filter(|resource| resource.is_target());
+        let mut references = targets.flat_map(|target| references_in(&target.properties));
+        if !references.any(|reference| matches!(&reference.to, RefTarget::Resource { label, .. } if *label == question.label)) {
             return None;
         }
         let private = fresh.get(&question.type_name, &question.target.name, &id)?;

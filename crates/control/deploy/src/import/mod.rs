@@ -87,12 +87,7 @@ impl Importer {
         fresh: &'a Arc<FreshPrivate>,
     ) -> BoxFuture<'a, Result<Imports, ControlError>> {
         Box::pin(async move {
-            if desired
-                .stacks
-                .iter()
-                .flat_map(|stack| &stack.resources)
-                .all(|resource| resource.import.is_none())
-            {
+            if desired.resources().all(|resource| resource.import.is_none()) {
                 return Ok(known);
             }
             let _stage = Stage::for_desired("import", desired);
@@ -274,8 +269,7 @@ impl Importer {
     /// Whether a declared target has no references, and has the namespace and the configuration of a stored one.
     fn has_same_config(&self, target: &ResourceDesired, row: &Row) -> bool {
         let Some(object) = &row.current else { return false };
-        let mut is_known = true;
-        target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
+        let is_known = target.properties.leaves().all(|leaf| matches!(leaf, ExprLeaf::Secret(_)));
         let changed = changed_keys(&target.properties, &object.sent, &self.services.key);
         is_known && !changed.iter().any(|key| key == PLUGIN_NAMESPACE || key == CONFIG)
     }

@@ -1,13 +1,12 @@
 //! Imports of module calls. A Terraform state does not have a module's outputs, so its plugin computes them from the
 //! call's inputs. Those may refer to other imported objects, so the calls are imported after them.
 
-use crate::authorise::each_ref;
 use crate::import::Importer;
 use crate::shared::secrets::is_secret;
 use formwork_core_model::reserved::IMPORTED_SERIAL;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment, Stored,
-    TypeName, as_text,
+    TypeName, as_text, references_in,
 };
 use formwork_engine::{ImportAnswers, ImportQuestion, ImportedObject};
 use formwork_identity::Principal;
@@ -92,13 +91,8 @@ pub(super) fn is_newer_state(found: &ImportedObject, rows: &[Row]) -> bool {
 }
 
 fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {
-    let mut found = false;
-    declared.for_each_leaf(&mut |_, leaf| {
-        each_ref(leaf, &mut |reference| {
-            found |= matches!(&reference.to, RefTarget::Resource { label, .. } if labels.contains(label));
-        });
-    });
-    found
+    references_in(declared)
+        .any(|reference| matches!(&reference.to, RefTarget::Resource { label, .. } if labels.contains(label)))
 }
 
 /// Evaluates a call's declaration as [`resolved`] does, with the stored properties of these rows.

@@ -513,7 +513,7 @@ fn moving_rows(state: &Relocations) -> BTreeSet<&RowId> {
 fn only_borrower<'a>(endpoints: Endpoints<'a>, name: &str) -> Option<&'a TypeName> {
     let stored = || endpoints.rows.iter().filter(|row| targets_of(row).any(|target| target == name));
     let type_name = &stored().next()?.type_name;
-    let resources = endpoints.desired.stacks.iter().flat_map(|stack| &stack.resources);
+    let resources = endpoints.desired.resources();
     let mut declared =
         resources.filter(|resource| resource.target.as_ref().is_some_and(|target| target.as_str() == name));
     let is_alone = may_borrow_target(type_name)

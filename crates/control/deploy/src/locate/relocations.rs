@@ -31,15 +31,14 @@ pub struct Relocations {
 impl Relocations {
     /// Whether any check is needed. Most requests use one target and do not change it.
     pub(crate) fn may_matter(&self, desired: &Desired, rows: &[Row]) -> bool {
-        let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
         let counts =
             |row: &&Row| row.is_provisional() || row.target().is_some_and(|name| !name.as_str().is_empty());
         let stored = rows.iter().filter(counts).filter_map(Row::target);
-        let mut targets = stored.chain(resources().filter_map(|resource| resource.target.as_ref()));
+        let mut targets = stored.chain(desired.resources().filter_map(|resource| resource.target.as_ref()));
         let first = targets.next();
         self.names_stacks
             || !self.facts.sources.is_empty()
             || targets.any(|target| Some(target) != first)
-            || resources().any(|resource| !resource.handling.fixed.is_empty())
+            || desired.resources().any(|resource| !resource.handling.fixed.is_empty())
     }
 }

@@ -87,13 +87,9 @@ impl Observer {
 /// change the target.
 fn has_only_stated_secrets(declared: &Endpoint) -> bool {
     let Some(object) = &declared.row.current else { return false };
-    let mut are_stated = true;
-    object.sent.for_each_leaf(&mut |_, leaf| {
-        are_stated &= match leaf {
-            StoredLeaf::Resolved { .. } => true,
-            StoredLeaf::Sealed { slot, .. } => declared.secrets.contains_key(slot),
-            StoredLeaf::Held { .. } | StoredLeaf::Digest(_) => false,
-        };
-    });
-    are_stated
+    object.sent.leaves().all(|leaf| match leaf {
+        StoredLeaf::Resolved { .. } => true,
+        StoredLeaf::Sealed { slot, .. } => declared.secrets.contains_key(slot),
+        StoredLeaf::Held { .. } | StoredLeaf::Digest(_) => false,
+    })
 }

@@ -6,9 +6,10 @@
 use crate::authorise::{AuthorisedCaller, Effect};
 use crate::locate::places::{PlaceFinding, Places};
 use crate::observe::Observer;
+use crate::shared::secrets::sealed_slots;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use formwork_core_model::target_config::Config;
-use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
+use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, Stored, StoredLeaf};
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 use formwork_services::error::ControlError;
@@ -84,7 +85,7 @@ impl Observer {
                     continue;
                 }
             }
-            unchanged.extend(slots_in(&stored.sent));
+            unchanged.extend(sealed_slots(&stored.sent).cloned());
         }
         // Targets that had the same secret share its slot, and must then agree on the new one.
         let mut secrets = SecretSlots::new();
@@ -147,15 +148,4 @@ fn has_failed(seen: &Observation) -> bool {
 
 fn is_present(seen: &Observation) -> bool {
     matches!(seen, Observation::Present { .. })
-}
-
-/// The slots of the encrypted secrets in stored properties.
-fn slots_in(stored: &Stored) -> Vec<SlotId> {
-    let mut slots = Vec::new();
-    stored.for_each_leaf(&mut |_, leaf| {
-        if let StoredLeaf::Sealed { slot, .. } = leaf {
-            slots.push(slot.clone());
-        }
-    });
-    slots
 }

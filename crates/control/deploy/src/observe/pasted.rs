@@ -10,11 +10,11 @@ use crate::authorise::AuthorisedCaller;
 use crate::observe::Observer;
 use crate::observe::drift::{DriftFound, ResourceDrift, changed_since_applied};
 use crate::observe::remains::{self, Remains};
-use crate::shared::secrets::managed;
+use crate::shared::secrets::{managed, sealed_slots};
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
     Action, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Path, Plan, ProjectId, Ref, RefPath,
-    Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, mask,
+    Row, RowId, Secret, StackId, Step, Stored, StoredLeaf, digest_of, digests_in, mask,
 };
 use formwork_engine::Share;
 use formwork_identity::Principal;
@@ -323,7 +323,7 @@ impl Observer {
         };
         changes.iter().any(|change| {
             let [sent, before, now] = [&object.sent, &object.echo, live]
-                .map(|value| digests_in(&value.at(&change.path).unwrap_or_default()));
+                .map(|value| Vec::from_iter(digests_in(&value.at(&change.path).unwrap_or_default())));
             !sent.is_empty() && now.iter().any(|digest| !before.contains(digest) && !sent.contains(digest))
         })
     }
@@ -398,16 +398,10 @@ impl Observer {
     ) -> Vec<Secret<Json>> {
         let mut found = Vec::new();
         let Some(object) = &row.current else { return found };
-        let mut slots = Vec::new();
-        object.sent.for_each_leaf(&mut |_, leaf| {
-            if let StoredLeaf::Sealed { slot, .. } = leaf {
-                slots.push(slot.clone());
-            }
-        });
-        if !slots.is_empty()
+        if sealed_slots(&object.sent).next().is_some()
             && let Ok(mut opened) = self.engine.open_row(row).await
         {
-            found.extend(slots.iter().filter_map(|slot| opened.secrets.remove(slot)));
+            found.extend(sealed_slots(&object.sent).filter_map(|slot| opened.secrets.remove(slot)));
         }
         let Some(rules) = self.services.catalog.get(&object.type_name) else { return found };
         if !matches!(sources, SecretSources::StateAndProviders(..))
@@ -448,19 +442,13 @@ fn may_be_edited_secret(row: &Row, reads: &Reads) -> bool {
     let (Some(object), Some(Observation::Gone { .. })) = (&row.current, reads.get(&row.id)) else {
         return false;
     };
-    without_id_suffix(object.native_id.as_str()).is_some() && !digests_in(&object.sent).is_empty()
-}
-
-fn digests_in(value: &Stored) -> Vec<Digest> {
-    let mut digests = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
-    digests
+    without_id_suffix(object.native_id.as_str()).is_some() && digests_in(&object.sent).next().is_some()
 }
 
 /// The rows of a stack that were sent a secret, and are not among the reads.
 fn unread_with_secrets(rows: &[Row], stack: &StackId, reads: &Reads) -> Vec<Row> {
     let has_secret =
-        |row: &&Row| row.current.as_ref().is_some_and(|object| !digests_in(&object.sent).is_empty());
+        |row: &&Row| row.current.as_ref().is_some_and(|object| digests_in(&object.sent).next().is_some());
     let unread = rows.iter().filter(|row| row.stack == *stack && !reads.contains_key(&row.id));
     unread.filter(has_secret).cloned().collect()
 }

@@ -12,7 +12,7 @@ use std::convert::Infallible;
 /// Whether a declaration has a placeholder inside one of its properties.
 pub fn has_kept_parts(desired: &Desired) -> bool {
     let mut found = false;
-    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+    for resource in desired.resources() {
         resource
             .properties
             .for_each_leaf(&mut |path, leaf| found |= path.segments().len() > 1 && is_placeholder(leaf));

@@ -22,7 +22,7 @@ use crate::shared::history::state_edit::StateEdit;
 use crate::shared::request::AskedQuestions;
 use crate::shared::steps::{ResourceKey, key_of};
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, InputLeaf, InputPart, InstanceKey, Json, Label, Observation, Plan,
+    Action, Diagnostic, ErrorCode, InputLeaf, Inputs, InstanceKey, Json, Label, Observation, Plan,
     PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, Step,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
@@ -216,8 +216,9 @@ impl Preparer {
         rows: &[Row],
         secrets: &mut SecretSlots,
     ) -> Result<(), ControlError> {
-        let mut wanted = wanted_slots(plan);
-        wanted.retain(|slot| !secrets.contains_key(slot));
+        let leaves = plan.steps.iter().flat_map(|step| &step.inputs).flat_map(Inputs::leaves);
+        let mut wanted: BTreeSet<&SlotId> = leaves.flat_map(InputLeaf::slots).collect();
+        wanted.retain(|slot| !secrets.contains_key(*slot));
         if wanted.is_empty() {
             return Ok(());
         }
@@ -248,24 +249,4 @@ pub(crate) fn open_row_slot(
     };
     let opened = key.open(format!("row:{row}:{slot}").as_bytes(), sealed).map_err(|_| refused())?;
     serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
-}
-
-/// The slots that a plan's inputs name.
-fn wanted_slots(plan: &Plan) -> BTreeSet<SlotId> {
-    let mut wanted = BTreeSet::new();
-    for inputs in plan.steps.iter().filter_map(|step| step.inputs.as_ref()) {
-        inputs.for_each_leaf(&mut |_, leaf| match leaf {
-            InputLeaf::Secret { slot, .. } => {
-                wanted.insert(slot.clone());
-            }
-            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-                wanted.extend(parts.iter().filter_map(|part| match part {
-                    InputPart::Secret { slot, .. } => Some(slot.clone()),
-                    _ => None,
-                }));
-            }
-            InputLeaf::Ref(_) | InputLeaf::Kept(_) => {}
-        });
-    }
-    wanted
 }

@@ -23,15 +23,10 @@ pub fn changes_state(step: &Step) -> bool {
 /// Whether a step changes a target to a configuration that may be complete only during the run. Its objects could then
 /// be read only with the old one, whose credentials may be the very thing that the plan repairs.
 pub(crate) fn is_pending_target(step: &Step) -> bool {
-    let mut is_derived = false;
-    if step.reconfigures_target()
-        && let Some(inputs) = &step.inputs
-    {
-        inputs.for_each_leaf(&mut |_, leaf| {
-            is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..));
-        });
-    }
-    is_derived
+    let is_derived = |leaf: &InputLeaf| {
+        matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..))
+    };
+    step.reconfigures_target() && step.inputs.as_ref().is_some_and(|inputs| inputs.leaves().any(is_derived))
 }
 
 /// Whether a step deletes its resource's object without replacing it, or deletes one in its group.

@@ -66,9 +66,10 @@ fn request(stack: &StackId, root: &ResourceDesired, desired: &Desired) -> Valida
     let plain = |value: &Expr, name: &str| -> Json {
         value.at(&Path::of([name])).and_then(Expr::into_plain).unwrap_or_default()
     };
-    let mut resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+
     let name = root.target.as_ref().map(TargetName::as_str);
-    let target = resources.find(|resource| resource.is_target() && Some(resource.label.as_str()) == name);
+    let target =
+        desired.resources().find(|resource| resource.is_target() && Some(resource.label.as_str()) == name);
     let config = target.and_then(|target| target.as_target().config());
     let directory = config.map(|config| plain(&config, WORKING_DIRECTORY));
     let versions = VersionChoice::current().for_stack(stack).versions();

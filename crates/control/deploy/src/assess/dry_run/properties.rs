@@ -30,7 +30,7 @@ impl Script {
             if let (None, Some(Segment::Key(name))) = (&value, path.segments().first()) {
                 unknown.insert(Arc::clone(name));
             }
-            if has_secret(leaf) {
+            if leaf.slots().next().is_some() {
                 secret_paths.push(path.clone());
             }
             Ok(value.map(Inputs::Plain))
@@ -83,13 +83,14 @@ impl Script {
     /// The value of a leaf. `planned` is the one that the plan knows.
     fn value_of(&self, leaf: &InputLeaf, planned: Option<Json>) -> Option<Json> {
         match leaf {
-            InputLeaf::Ref(bound) if self.is_gone(bound) => None,
+            InputLeaf::Ref(_) | InputLeaf::Template(_)
+                if leaf.references().any(|bound| self.is_gone(bound)) =>
+            {
+                None
+            }
             InputLeaf::Ref(bound) => self.referred(bound).or(planned),
             InputLeaf::Secret { slot, .. } => self.secrets.get(slot).map(|secret| secret.expose().clone()),
             InputLeaf::Template(parts) => {
-                if parts.iter().any(|part| matches!(part, InputPart::Ref(bound) if self.is_gone(bound))) {
-                    return None;
-                }
                 let text: Option<String> = parts.iter().map(|part| self.text_of(part)).collect();
                 text.map(Json::from).or(planned)
             }
@@ -121,15 +122,5 @@ impl Script {
             RefPath::Output(name) => object.properties.as_ref()?.get(&**name)?.clone(),
         };
         select(value, bound.reference.json.as_ref())
-    }
-}
-
-fn has_secret(leaf: &InputLeaf) -> bool {
-    match leaf {
-        InputLeaf::Secret { .. } => true,
-        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
-            parts.iter().any(|part| matches!(part, InputPart::Secret { .. }))
-        }
-        InputLeaf::Ref(_) | InputLeaf::Kept(_) => false,
     }
 }

@@ -8,7 +8,8 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::request::Intent;
 use crate::shared::targets::adjustment::only_adjusts;
 use formwork_core_model::{
-    Action, Digest, InputLeaf, Observation, Plan, Row, SecretSlots, Step, Stored, StoredLeaf,
+    Action, Digest, InputLeaf, Inputs, Observation, Plan, Row, SecretSlots, Step, Stored, StoredLeaf,
+    digests_in,
 };
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
@@ -31,7 +32,7 @@ pub(super) async fn check(
         let Some(target) = prepared.rows.iter().find(|row| step.row.existing() == Some(&row.id)) else {
             continue;
         };
-        if has_secret(target)
+        if target.current.as_ref().is_some_and(|object| digests_in(&object.sent).next().is_some())
             && let Some(endpoint) = planned_endpoint(step, target, &prepared.secrets)
             && (caller.may_connect() || only_adjusts(target, &endpoint.row))
             && let Some(failure) = failure_at(context, &endpoint).await?
@@ -48,14 +49,6 @@ pub(super) async fn check(
     Ok(())
 }
 
-fn has_secret(target: &Row) -> bool {
-    let mut found = false;
-    if let Some(object) = &target.current {
-        object.sent.for_each_leaf(&mut |_, leaf| found |= leaf.digest().is_some());
-    }
-    found
-}
-
 /// Whether the plan gives an object one of a target's secrets, which then works only after the run.
 fn sets_its_secret(plan: &Plan, target: &Step) -> bool {
     let secrets = secrets_of(target);
@@ -64,15 +57,10 @@ fn sets_its_secret(plan: &Plan, target: &Step) -> bool {
 }
 
 fn secrets_of(step: &Step) -> Vec<Digest> {
-    let mut digests = Vec::new();
-    if let Some(inputs) = &step.inputs {
-        inputs.for_each_leaf(&mut |_, leaf| {
-            if let InputLeaf::Secret { digest, .. } = leaf {
-                digests.push(*digest);
-            }
-        });
-    }
-    digests
+    let leaves = step.inputs.iter().flat_map(Inputs::leaves);
+    leaves
+        .filter_map(|leaf| if let InputLeaf::Secret { digest, .. } = leaf { Some(*digest) } else { None })
+        .collect()
 }
 
 /// A stored target as a step leaves it; `None` if only the run knows a value, or a secret comes from a resource.

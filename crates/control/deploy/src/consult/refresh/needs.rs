@@ -3,13 +3,12 @@
 //!
 //! A question is one that the planner has for a provider.
 
-use crate::authorise::each_ref;
 use crate::consult::ProviderPlanCache;
 use crate::shared::request::Refresh;
 use crate::shared::steps::is_pending_target;
 use formwork_core_model::{
     Action, Diagnostics, InputLeaf, Label, Mode, Plan, RefTarget, ResourceKind, Row, RowId, RowRef, Step,
-    same,
+    references_in, same,
 };
 use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
@@ -134,18 +133,16 @@ impl<'a> NeededRows<'a> {
     fn add_rejected(&mut self, found: &Diagnostics) {
         let request = self.request;
         let matched = matched_rows(request);
-        let resources = request.desired.stacks.iter().flat_map(|stack| &stack.resources);
+
         let mut labels: BTreeSet<Label> = BTreeSet::new();
-        for (resource, row) in resources.zip(&matched) {
+        for (resource, row) in request.desired.resources().zip(&matched) {
             if found.errors().any(|error| resource.path.contains(&error.path)) {
                 self.rows.extend(row.map(|row| &request.rows[row].id));
-                resource.properties.for_each_leaf(&mut |_, leaf| {
-                    each_ref(leaf, &mut |reference| {
-                        if let RefTarget::Resource { label, .. } = &reference.to {
-                            labels.insert(label.clone());
-                        }
-                    });
-                });
+                for reference in references_in(&resource.properties) {
+                    if let RefTarget::Resource { label, .. } = &reference.to {
+                        labels.insert(label.clone());
+                    }
+                }
             }
         }
         let declared: BTreeSet<usize> = matched.into_iter().flatten().collect();

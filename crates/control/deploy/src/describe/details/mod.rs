@@ -138,12 +138,12 @@ impl ChangeDetails {
         let Some(listed) = step.inputs.as_ref().and_then(|inputs| inputs.at(&Path::of([DEPENDS_ON]))) else {
             return;
         };
-        listed.for_each_leaf(&mut |_, leaf| {
+        for leaf in listed.leaves() {
             if let InputLeaf::Ref(bound) = leaf {
                 self.depends_on
                     .push(names.name(&Ref { path: RefPath::NativeId, ..Ref::clone(&bound.reference) }));
             }
-        });
+        }
     }
 
     /// Adds the ids and attributes of the objects that it deletes in a group, and marks the secrets within values.

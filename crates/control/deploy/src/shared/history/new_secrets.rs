@@ -2,7 +2,7 @@
 //! value that has since become secret, without reading any row.
 
 use super::ChangedRow;
-use formwork_core_model::{Digest, PlannedLeaf, StackId};
+use formwork_core_model::{Digest, PlannedLeaf, StackId, digests_in};
 use serde::{Deserialize, Serialize};
 
 /// The digests of the declared secrets that their rows did not have.
@@ -20,10 +20,8 @@ impl NewSecrets {
     pub(crate) fn new(stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut digests = Vec::new();
         for ChangedRow { row, steps, .. } in touched {
-            let mut known = Vec::new();
-            if let Some(object) = row.and_then(|row| row.current.as_ref()) {
-                object.sent.for_each_leaf(&mut |_, leaf| known.extend(leaf.digest()));
-            }
+            let object = row.and_then(|row| row.current.as_ref());
+            let known: Vec<Digest> = object.into_iter().flat_map(|object| digests_in(&object.sent)).collect();
             for declared in
                 steps.iter().filter(|step| step.stack == *stack).filter_map(|step| step.after.as_ref())
             {

@@ -27,18 +27,18 @@ pub fn shown_variables(
     if variables.is_empty() {
         return BTreeMap::new();
     }
-    let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
+
     let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
-    let unmarked = resources().flat_map(|resource| unmarked_secrets(resource, catalog));
+    let unmarked = desired.resources().flat_map(|resource| unmarked_secrets(resource, catalog));
     let unmarked: Vec<Expr> =
         unmarked.map(|secret| Expr::Leaf(ExprLeaf::Secret(Secret::new(secret)))).collect();
     let others = outputs.chain(more.iter().copied()).chain(&unmarked);
-    let values: Vec<&Expr> = resources().map(|resource| &resource.properties).chain(others).collect();
+    let values: Vec<&Expr> = desired.resources().map(|resource| &resource.properties).chain(others).collect();
     let labels = desired
         .stacks
         .iter()
         .map(|stack| &*stack.key.name)
-        .chain(resources().map(|resource| resource.label.as_str()));
+        .chain(desired.resources().map(|resource| resource.label.as_str()));
     shown(variables, &values, &labels.collect::<Vec<_>>())
 }
 
@@ -85,7 +85,7 @@ impl Literals {
         let mut all = Vec::new();
         let mut secret = Vec::new();
         let mut marked = Vec::new();
-        for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        for resource in desired.resources() {
             secret.extend(unmarked_secrets(resource, catalog));
             all.push(literals(&resource.properties));
             add_secrets(&resource.properties, &mut marked);

@@ -14,11 +14,7 @@ pub struct StatedSecrets(Vec<Digest>);
 impl StatedSecrets {
     /// Collects the digests of the secrets in the properties that were last sent, apart from references.
     pub fn from_sent<'s>(all_sent: impl IntoIterator<Item = &'s Stored>) -> Self {
-        let mut digests = Vec::new();
-        for sent in all_sent {
-            sent.for_each_leaf(&mut |_, leaf| digests.extend(own_digest(leaf)));
-        }
-        Self(digests)
+        Self(all_sent.into_iter().flat_map(Stored::leaves).filter_map(own_digest).collect())
     }
 
     /// Whether a value is one of them, and is not public at its path in the `present` properties too.

@@ -11,8 +11,8 @@ use super::kept_secrecy::own_digest;
 use super::managed;
 use crate::shared::history::{EarlierRows, HistorySubject, NewSecrets, read_entry};
 use formwork_core_model::{
-    BoundRef, Event, Failure, InputLeaf, InputPart, Inputs, Label, OperationId, OperationRecord, Path, Plan,
-    Planned, RefPath, Row, RowId, StackId, Step, Stored, Timestamp, is_target_stack, secret_paths_of,
+    BoundRef, Event, Failure, Inputs, Label, OperationId, OperationRecord, Path, Plan, Planned, RefPath, Row,
+    RowId, StackId, Step, Stored, Timestamp, is_target_stack, secret_paths_of,
 };
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
@@ -94,14 +94,7 @@ impl LaterSecrets {
         places.extend(step.row.existing().into_iter().flat_map(|row| self.of_row(row)));
         let Some(inputs) = &step.inputs else { return places };
         inputs.for_each_leaf(&mut |path, leaf| {
-            let has_secret = match leaf {
-                InputLeaf::Ref(bound) => self.leads_to_secret(bound),
-                InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts
-                    .iter()
-                    .any(|part| matches!(part, InputPart::Ref(bound) if self.leads_to_secret(bound))),
-                InputLeaf::Secret { .. } | InputLeaf::Kept(_) => false,
-            };
-            if has_secret {
+            if leaf.references().any(|bound| self.leads_to_secret(bound)) {
                 places.push(path.clone());
             }
         });
@@ -206,9 +199,8 @@ async fn with_paths_of(
             secrets.add_paths(row, &services.catalog);
             if is_own || departed.contains(&row.id) {
                 let sent = row.current.iter().map(|object| &object.sent);
-                for sent in sent.chain(row.intent.iter().map(|intent| &intent.sent)) {
-                    sent.for_each_leaf(&mut |_, leaf| secrets.index.add_digests(own_digest(leaf)));
-                }
+                let sent = sent.chain(row.intent.iter().map(|intent| &intent.sent));
+                secrets.index.add_digests(sent.flat_map(Stored::leaves).filter_map(own_digest));
             }
         }
         for row in present.iter().filter(|row| is_own || departed.contains(&row.id)) {

@@ -7,7 +7,7 @@ pub mod kept_write_only;
 pub mod later_secrets;
 pub mod users;
 
-use formwork_core_model::{ExprLeaf, Part, Row, Stored, Visibility};
+use formwork_core_model::{ExprLeaf, Part, Row, SlotId, Stored, StoredLeaf, Visibility};
 use formwork_planner::IgnoredChanges;
 
 /// One of a row's values without its ignored parts, which an apply copies from the live object.
@@ -26,10 +26,13 @@ pub fn is_secret(leaf: &ExprLeaf) -> bool {
             Part::Ref(reference) => reference.visibility == Visibility::Opaque,
             Part::Secret(_) => true,
         }),
-        ExprLeaf::Once(inner) => {
-            let mut found = false;
-            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(leaf));
-            found
-        }
+        ExprLeaf::Once(inner) => inner.leaves().any(is_secret),
     }
+}
+
+/// The slots of the secrets that are sealed in a value.
+pub(crate) fn sealed_slots(value: &Stored) -> impl Iterator<Item = &SlotId> {
+    value
+        .leaves()
+        .filter_map(|leaf| if let StoredLeaf::Sealed { slot, .. } = leaf { Some(slot) } else { None })
 }
