@@ -276,4 +276,19 @@ impl Observation {
             Self::Present { row, .. } | Self::Gone { row, .. } | Self::Failed { row, .. } => row,
         }
     }
+
+    /// The properties that were read, if the object is there.
+    pub fn properties(&self) -> Option<&Stored> {
+        if let Self::Present { properties, .. } = self { Some(properties) } else { None }
+    }
+
+    /// Whether the object no longer exists.
+    pub fn is_gone(&self) -> bool {
+        matches!(self, Self::Gone { .. })
+    }
+
+    /// Whether the read failed.
+    pub fn is_failed(&self) -> bool {
+        matches!(self, Self::Failed { .. })
+    }
 }

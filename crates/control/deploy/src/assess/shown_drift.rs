@@ -13,8 +13,8 @@ use crate::observe::drift_check::undeclared_by_row;
 use crate::observe::pasted::{SecretSources, has_ignored_text, has_new_text};
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Amend, Amendment, DriftedProperty, Observation, OperationKind, Path, Plan, Row, RowId, Segment,
-    Step, StepId, Unabsorbed,
+    Action, Amend, Amendment, DriftedProperty, OperationKind, Path, Plan, Row, RowId, Segment, Step, StepId,
+    Unabsorbed,
 };
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
@@ -122,9 +122,7 @@ impl Assessor {
         let declaring = declaring_steps(plan);
         let referred: BTreeSet<&RowId> = rows.iter().flat_map(|row| &row.references).collect();
         for row in rows {
-            let (Some(found), Some(Observation::Present { properties, .. })) =
-                (undeclared.get(&row.id), observed.get(&row.id))
-            else {
+            let (Some(found), Some(properties)) = (undeclared.get(&row.id), prepared.live(&row.id)) else {
                 continue;
             };
             let Some(step) = declaring.get(&row.id) else { continue };

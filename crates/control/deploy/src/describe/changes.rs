@@ -262,10 +262,7 @@ fn step_change(
     let current = if let Some((_, seen)) = adopted {
         current_properties(services, &step.type_name, seen, Some(seen))
     } else {
-        let seen = match observed {
-            Some(Observation::Present { properties, .. }) => Some(properties),
-            _ => None,
-        };
+        let seen = observed.and_then(Observation::properties);
         match (object, &step.before) {
             // A plan file leaves out a target's settings only in the change of a target.
             (Some(object), _) if is_target(&object.type_name) && !step.is_target() => None,

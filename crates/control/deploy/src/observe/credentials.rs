@@ -68,7 +68,7 @@ impl Observer {
                     .read_at(caller, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
                     .await?
                     .iter()
-                    .any(has_failed)
+                    .any(Observation::is_failed)
             {
                 self.host.check_host_access(caller, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
@@ -79,7 +79,7 @@ impl Observer {
                         .read_at(caller, &desired.project, &objects, &endpoint)
                         .await?
                         .iter()
-                        .any(is_present)
+                        .any(|seen| seen.properties().is_some())
                 {
                     renewed.push(endpoint);
                     continue;
@@ -139,13 +139,4 @@ impl Observer {
         let seen = slot.read_batch(self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.into_values().collect())
     }
-}
-
-/// Whether a read failed. An object that is gone does not count, since the credentials worked.
-fn has_failed(seen: &Observation) -> bool {
-    matches!(seen, Observation::Failed { .. })
-}
-
-fn is_present(seen: &Observation) -> bool {
-    matches!(seen, Observation::Present { .. })
 }

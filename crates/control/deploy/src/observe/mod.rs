@@ -172,7 +172,9 @@ impl Observer {
                 live.extract_if(.., is_there).partition(takes_part_in_planning);
             let as_stored =
                 self.observe_into(caller, project, others.clone(), all, Share::Whole, fresh).await?;
-            rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
+            rows.extend(
+                others.into_iter().filter(|row| as_stored.get(&row.id).is_some_and(Observation::is_failed)),
+            );
             seen.extend(as_stored);
             if !rows.is_empty() {
                 let _stage = Stage::for_rows("observe", &rows);
@@ -185,8 +187,4 @@ impl Observer {
         unproven.mark(&mut seen);
         Ok(seen)
     }
-}
-
-fn has_failed(seen: Option<&Observation>) -> bool {
-    matches!(seen, Some(Observation::Failed { .. }))
 }

@@ -27,9 +27,7 @@ pub(super) struct UnverifiedReads {
 impl UnverifiedReads {
     /// Replaces the observations of these rows with failures.
     pub(crate) fn mark(self, seen: &mut BTreeMap<RowId, Observation>) {
-        let was_read = |(row, _): &(RowId, String)| {
-            seen.get(row).is_some_and(|seen| !matches!(seen, Observation::Failed { .. }))
-        };
+        let was_read = |(row, _): &(RowId, String)| seen.get(row).is_some_and(|seen| !seen.is_failed());
         let unverified: Vec<_> = self.unverified.into_iter().filter(was_read).collect();
         for (row, message) in unverified.into_iter().chain(self.skipped) {
             seen.insert(row.clone(), Observation::Failed { row, message, unreachable: false });

@@ -204,7 +204,7 @@ impl RelocationCheck<'_> {
         let Some((endpoint, verified)) = compared else { return Ok(None) };
         let seen = self.read(endpoint, rows).await;
         let (why, doubtful) = match &verified {
-            Ok(()) => ("a read failed", listed(rows, &seen, is_failed)),
+            Ok(()) => ("a read failed", listed(rows, &seen, Observation::is_failed)),
             Err(why) => {
                 (why.as_str(), self.doubtful(self.endpoints.stored(stack, old.as_str()), rows, &seen).await)
             }
@@ -308,7 +308,7 @@ impl RelocationCheck<'_> {
             return Err(self.error(Some(declared), message, Vec::new(), "create them first".to_owned()));
         };
         let seen = self.read_to_check(endpoint, rows).await;
-        let missing = listed(rows, &seen, |seen| is_gone(seen) || is_failed(seen));
+        let missing = listed(rows, &seen, |seen| seen.is_gone() || seen.is_failed());
         if missing.is_empty() {
             return Ok(seen);
         }
@@ -440,7 +440,7 @@ impl RelocationCheck<'_> {
         }
         let rows: Vec<&Row> =
             rows.iter().copied().filter(|row| lacks_text(row, &at_old) != Some(false)).collect();
-        listed(&rows, seen, |seen| !is_gone(seen))
+        listed(&rows, seen, |seen| !seen.is_gone())
     }
 
     /// The endpoint of a target, if it is known. Fails if it is only declared and the caller may not connect to it.
@@ -493,14 +493,6 @@ fn lacks_text(row: &Row, seen: &Observations) -> Option<bool> {
     let live = properties.comparable();
     let declared = row.current.as_ref()?.sent.comparable();
     Some(declared.as_object()?.iter().any(|(key, value)| value.is_string() && value != "" && live[key] == ""))
-}
-
-fn is_gone(seen: &Observation) -> bool {
-    matches!(seen, Observation::Gone { .. })
-}
-
-fn is_failed(seen: &Observation) -> bool {
-    matches!(seen, Observation::Failed { .. })
 }
 
 /// One line for each row whose observation is `wanted`, up to [`MAX_LISTED`].

@@ -23,7 +23,7 @@ use crate::shared::request::AskedQuestions;
 use crate::shared::steps::{ResourceKey, key_of};
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, InputLeaf, Inputs, InstanceKey, Json, Label, Observation, Plan,
-    PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, Step,
+    PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, Step, Stored,
 };
 use formwork_planner::{PartialText, PlanOutput, PluginFindings, ProviderValue, Report};
 use formwork_services::error::ControlError;
@@ -112,8 +112,17 @@ pub struct PreparedPlan {
 impl PreparedPlan {
     /// Whether `--force=LABEL` lets an undo delete the data in a step's object.
     pub(crate) fn may_lose_data(&self, step: &Step) -> bool {
+        self.is_forced(step) || self.notes.forced.iter().any(|label| label == step.label.as_str())
+    }
+
+    /// Whether `--force` names the step's resource.
+    pub(crate) fn is_forced(&self, step: &Step) -> bool {
         self.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)))
-            || self.notes.forced.iter().any(|label| label == step.label.as_str())
+    }
+
+    /// The properties that were read for a row, if its object is there.
+    pub(crate) fn live(&self, row: &RowId) -> Option<&Stored> {
+        self.observed.get(row)?.properties()
     }
 
     /// A plan with the rows that it was made from, and nothing else.

@@ -7,7 +7,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::describe::details::ShownAction;
 use crate::prepare::PreparedPlan;
-use crate::shared::steps::{key_of, stack_name};
+use crate::shared::steps::stack_name;
 use crate::shared::takeover::{naming_paths, required_paths};
 use formwork_core_model::reserved::{AS_SHOWN, FIND_EXISTING};
 use formwork_core_model::restore::RestoreRole;
@@ -169,7 +169,7 @@ fn may_be_cleared(plan: &Plan, step: &Step) -> bool {
 
 /// Whether the request, or the one that has saved the plan, has `--force` with the step's label.
 fn is_forced(prepared: &PreparedPlan, step: &Step) -> bool {
-    prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)))
+    prepared.is_forced(step)
         || prepared.attachments.overwrites.get(&step.id).is_some_and(|saved| saved.is_forced)
 }
 

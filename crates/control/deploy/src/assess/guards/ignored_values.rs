@@ -8,7 +8,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use formwork_core_model::{
     Action, Diagnostic, Diagnostics, ErrorCode, Json, Lifecycle, Metadata, Observation, Patch, Path,
-    PinnedType, Row, RowId, Step, Stored, same,
+    PinnedType, Row, RowId, Step, same,
 };
 use formwork_planner::IgnoredChanges;
 use formwork_services::error::ControlError;
@@ -54,10 +54,7 @@ fn overwritten_path(step: &Step, row: &Row, seen: Option<&Observation>, pinned: 
         return None;
     }
     let declared = ignored(&step.metadata, declared_paths.as_ref(), pinned);
-    let live: &Stored = match seen {
-        Some(Observation::Present { properties, .. }) => properties,
-        _ => &object.echo,
-    };
+    let live = seen.and_then(Observation::properties).unwrap_or(&object.echo);
 
     // Compare the object as the update leaves it (`updated`) with the same under the old ignored paths (`kept`).
     let schema = &*pinned.schema;

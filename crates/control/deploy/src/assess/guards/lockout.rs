@@ -104,7 +104,7 @@ async fn failure_at(context: &GuardContext<'_>, endpoint: &Endpoint) -> Result<O
     });
     objects.truncate(MAX_PROBED);
     let seen = assessor.observer.read_at(caller, &plan.project, &objects, endpoint).await?;
-    let all_failed = !seen.is_empty() && seen.iter().all(|seen| matches!(seen, Observation::Failed { .. }));
+    let all_failed = !seen.is_empty() && seen.iter().all(Observation::is_failed);
     // The objects may be of stacks that the caller may not see, so their errors are not quoted.
     Ok(all_failed.then(|| "its objects cannot be read".to_owned()))
 }

@@ -5,8 +5,7 @@
 
 use crate::prepare::PreparedPlan;
 use formwork_core_model::{
-    Action, Certainty, Condition, Json, Observation, OperationStatus, Path, Planned, Row, RowId, RowRef,
-    Step, Stored,
+    Action, Certainty, Condition, Json, OperationStatus, Path, Planned, Row, RowId, RowRef, Step, Stored,
 };
 use formwork_planner::{PatchMark, with_values};
 use formwork_services::error::ControlError;
@@ -28,7 +27,7 @@ pub(crate) async fn find_attempts(
     services: &Services,
     prepared: &PreparedPlan,
 ) -> Result<Attempts, ControlError> {
-    let is_present = |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
+    let is_present = |row: &Row| prepared.live(&row.id).is_some();
     let is_uncertain =
         |row: &Row| row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Uncertain);
     let written: Vec<&Row> = prepared

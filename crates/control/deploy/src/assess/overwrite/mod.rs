@@ -202,7 +202,7 @@ fn lost_values(
     step: &Step,
     changes: &[UndeclaredChange],
 ) -> Vec<DriftChange> {
-    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+    let (Some(object), Some(properties)) = (&row.current, seen.properties()) else {
         return Vec::new();
     };
     let is_group = services.catalog.is_group(&object.type_name);
@@ -226,7 +226,7 @@ fn removed_values(
     seen: &Observation,
     reverted: &[Arc<str>],
 ) -> Vec<UndeclaredChange> {
-    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+    let (Some(object), Some(properties)) = (&row.current, seen.properties()) else {
         return Vec::new();
     };
     let Some(rules) =
@@ -287,7 +287,7 @@ fn is_attempted(
     path: &Path,
     attempts: &Attempts,
 ) -> bool {
-    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+    let (Some(object), Some(properties)) = (&row.current, seen.properties()) else {
         return false;
     };
     let (Some(sent), Some(rules)) = (attempts.get(&row.id), services.catalog.get(&object.type_name)) else {

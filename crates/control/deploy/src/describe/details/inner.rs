@@ -162,8 +162,5 @@ fn with_secrets<L>(value: Tree<L>, key: &InstanceKey, secret: fn(Digest) -> L) -
 
 /// The properties of a group, as they were read or else as they are stored.
 fn last_response<'a>(row: Option<&'a Row>, observed: Option<&'a Observation>) -> Option<&'a Stored> {
-    match observed {
-        Some(Observation::Present { properties, .. }) => Some(properties),
-        _ => Some(&row?.current.as_ref()?.echo),
-    }
+    observed.and_then(Observation::properties).or_else(|| Some(&row?.current.as_ref()?.echo))
 }

@@ -62,10 +62,7 @@ pub(super) fn changes(
             {
                 return Some(super::provider::by_property(plan, step, patch));
             }
-            let observed = match observed {
-                Some(Observation::Present { properties, .. }) => Some(properties),
-                _ => None,
-            };
+            let observed = observed.and_then(Observation::properties);
             Some(by_property(plan, step, object, &patch(plan, step, object, observed)))
         }
         Action::Read => Some(super::arguments::changes(step)),

@@ -144,7 +144,7 @@ pub fn without_shared_values<'r>(
     seen: &Observation,
     rows: &[Row],
 ) -> Cow<'r, Row> {
-    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+    let (Some(object), Some(properties)) = (&row.current, seen.properties()) else {
         return Cow::Borrowed(row);
     };
     let rules = if object.unset.is_empty() { None } else { services.catalog.get(&object.type_name) };

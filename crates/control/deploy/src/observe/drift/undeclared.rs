@@ -151,7 +151,7 @@ pub(crate) fn reverted_drift(
     seen: &Observation,
 ) -> Vec<DriftedProperty> {
     let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
-    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+    let (Some(object), Some(properties)) = (&row.current, seen.properties()) else {
         return Vec::new();
     };
     let Some(rules) = services.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans) else {

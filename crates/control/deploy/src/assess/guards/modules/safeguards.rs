@@ -3,8 +3,8 @@
 use crate::prepare::PreparedPlan;
 use formwork_core_model::group::{CallView, GroupChanges};
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, Observation, Path, Planned,
-    RowObject, Step, same,
+    Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, Path, Planned, RowObject, Step,
+    same,
 };
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,10 +32,7 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
     plan.steps.iter().filter(|step| step.action.has_effect()).filter_map(move |step| {
         let id = step.row.existing()?;
         let object = *objects.get(id)?;
-        let properties = match prepared.observed.get(id) {
-            Some(Observation::Present { properties, .. }) => properties,
-            _ => &object.echo,
-        };
+        let properties = prepared.live(id).unwrap_or(&object.echo);
         // A replacement may change the type, so the old objects are those of the row.
         let mut all = Vec::new();
         if matches!(step.action, Action::Delete { replacing: false } | Action::Replace) {

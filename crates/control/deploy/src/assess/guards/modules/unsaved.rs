@@ -6,7 +6,7 @@
 use crate::prepare::PreparedPlan;
 use crate::shared::request::decisions::Decisions;
 use formwork_core_model::group::{Decided, UNSAVED};
-use formwork_core_model::{Action, ErrorCode, Json, NativeId, Observation, Path, RowId, RowRef, Step};
+use formwork_core_model::{Action, ErrorCode, Json, NativeId, Path, RowId, RowRef, Step};
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::{ObjectAddress, shell_word};
 use formwork_services::error::ControlError;
@@ -103,10 +103,7 @@ fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, ModuleCall<'_>> {
         let Some(row) = prepared.rows.iter().find(|row| row.id == *id && row.current.is_some()) else {
             continue;
         };
-        let seen = match prepared.observed.get(id) {
-            Some(Observation::Present { properties, .. }) => Some(properties),
-            _ => None,
-        };
+        let seen = prepared.live(id);
         let unsaved =
             seen.and_then(|properties| properties.at(&Path::of([UNSAVED]))?.masked().as_object().cloned());
         let is_unread = seen.is_none() || !row.deposed.is_empty();
