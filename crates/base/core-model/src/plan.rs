@@ -6,9 +6,10 @@
 
 use crate::group::{GroupChanges, destroyed_objects, is_unplanned};
 use crate::{
-    DeletionPolicy, EditRole, Generation, Inputs, Label, Metadata, NativeId, ObjectAction, ObjectChange,
-    OnFailure, OperationKind, Ownership, Path, PinnedType, PlanHash, Planned, ProjectId, RefPath, RowId,
-    SourceRange, StackId, StackKey, StepId, Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
+    DeletionPolicy, EditRole, Generation, Inputs, Label, Metadata, NativeId, Object, ObjectAction,
+    ObjectChange, OnFailure, OperationKind, Ownership, Path, PinnedType, PlanHash, Planned, ProjectId,
+    RefPath, Row, RowId, SourceRange, StackId, StackKey, StepId, Stored, TargetRev, TypeName,
+    canonical_bytes, same, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -265,6 +266,22 @@ impl Step {
     /// its old object. Neither does an [undo](Self::undo).
     pub fn deletes_object(&self) -> bool {
         matches!(self.action, Action::Delete { .. } | Action::Cleanup { .. })
+    }
+
+    /// The operations of its patch. There are none unless the patch is final.
+    pub fn patch_operations(&self) -> &[PatchOp] {
+        if let Patch::Final(patch) = &self.patch { patch } else { &[] }
+    }
+
+    /// Its row among `rows`, unless the row is new.
+    pub fn row_in<'r>(&self, rows: &'r [Row]) -> Option<&'r Row> {
+        let id = self.row.existing()?;
+        rows.iter().find(|row| row.id == *id)
+    }
+
+    /// Whether it declares the properties that were last sent to `object`. `None` if they are not all known.
+    pub fn declares_as_sent(&self, object: &Object) -> Option<bool> {
+        Some(same(&self.after.as_ref()?.comparable()?, &object.sent.comparable()))
     }
 }
 

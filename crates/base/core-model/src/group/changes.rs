@@ -5,7 +5,7 @@
 
 use super::{Declaration, InnerAction, RESOURCES, UNSAVED, data_type_in, inner_path, type_in};
 use crate::reserved::PARTIAL;
-use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
+use crate::{Action, Json, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
 use formwork_model::module_call::{ACTION, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
 use formwork_model::module_edit::EXISTING;
 use indexmap::IndexMap;
@@ -72,7 +72,7 @@ impl<'a> GroupChanges<'a> {
 
     /// The changes of a step whose resource is known to be a group.
     pub fn decode(step: &'a Step) -> Self {
-        let patch = final_patch(step);
+        let patch = step.patch_operations();
         // An object's action need not be the first of its entries.
         let mut objects: IndexMap<&str, ObjectChange<'a>> = patch
             .iter()
@@ -216,15 +216,11 @@ impl<'a> ObjectChange<'a> {
     }
 }
 
-fn final_patch(step: &Step) -> &[PatchOp] {
-    if let Patch::Final(patch) = &step.patch { patch } else { &[] }
-}
-
 /// Whether a group's step is [unplanned](GroupChanges::is_unplanned).
 pub fn is_unplanned(step: &Step) -> bool {
     let planned = Path::of([PLANNED]);
     matches!(step.action, Action::Create | Action::Replace)
-        && final_patch(step).iter().all(|operation| operation.path != planned)
+        && step.patch_operations().iter().all(|operation| operation.path != planned)
 }
 
 /// The addresses of the objects of a group with these properties.

@@ -29,9 +29,8 @@ pub fn mark_partial(step: &mut Step) {
 
 /// Puts the `earlier` attributes of the objects that a partial step leaves out into its response.
 pub fn keep_unselected(step: &Step, earlier: &Stored, response: &mut Stored) {
-    let Patch::Final(patch) = &step.patch else { return };
     let mark = Path::of([PARTIAL]);
-    if patch.iter().all(|change| change.path != mark) {
+    if step.patch_operations().iter().all(|change| change.path != mark) {
         return;
     }
     let mut changed = BTreeSet::new();

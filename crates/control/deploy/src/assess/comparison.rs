@@ -17,7 +17,7 @@ use formwork_core_model::group::{
 };
 use formwork_core_model::{
     Action, Condition, Digest, Guard, InputLeaf, InstanceKey, Json, Patch, PatchOp, Path, Plan, Row, RowId,
-    RowRef, Setting, Step, digest_of, same,
+    RowRef, Setting, Step, digest_of,
 };
 use formwork_services::error::ControlError;
 use serde::{Deserialize, Serialize};
@@ -283,7 +283,7 @@ fn only_reorders(plan: &Plan, step: &Step, row: &Row) -> bool {
 /// Whether a step only records the present values of an unchanged data source. Every open plan has that step until one
 /// of them runs, and a value that reaches an object is in that object's step, unless it is part of an unknown one.
 fn only_rereads(plan: &Plan, step: &Step, row: &Row) -> bool {
-    let (Some(object), Some(arguments)) = (&row.current, &step.after) else { return false };
+    let Some(object) = &row.current else { return false };
     let may_hide_it = |user: &Step| {
         user.references.contains(&step.row) && user.after.as_ref().is_some_and(|after| !after.is_known())
     };
@@ -291,7 +291,7 @@ fn only_rereads(plan: &Plan, step: &Step, row: &Row) -> bool {
         && plan.is_data_source(&step.type_name)
         && object.type_name == step.type_name
         && object.target.name == step.target.name
-        && arguments.comparable().is_some_and(|arguments| same(&arguments, &object.sent.comparable()))
+        && step.declares_as_sent(object) == Some(true)
         && keeps_options(step, row)
         && !plan.steps.iter().any(may_hide_it)
 }

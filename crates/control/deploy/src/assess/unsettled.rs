@@ -3,7 +3,7 @@
 use super::Assessor;
 use crate::authorise::AuthorisedCaller;
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{Action, Certainty, Row, RowRef, Step};
+use formwork_core_model::{Action, Certainty, Row, Step};
 use formwork_services::error::ControlError;
 
 impl Assessor {
@@ -31,16 +31,16 @@ fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
     let deletes = |step: &&Step| {
         prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. })
     };
-    let rows = prepared.plan.steps.iter().filter(deletes).filter_map(|step| match &step.row {
-        RowRef::Existing(id) if !prepared.observed.contains_key(id) => {
-            prepared.rows.iter().find(|row| row.id == *id)
-        }
-        _ => None,
-    });
+    let unread = prepared
+        .plan
+        .steps
+        .iter()
+        .filter(deletes)
+        .filter(|step| step.row.existing().is_some_and(|id| !prepared.observed.contains_key(id)));
     let is_unsettled = |row: &&Row| {
         row.current
             .as_ref()
             .is_some_and(|object| object.certainty != Certainty::Certain || row.intent.is_some())
     };
-    rows.filter(is_unsettled).cloned().collect()
+    unread.filter_map(|step| step.row_in(&prepared.rows)).filter(is_unsettled).cloned().collect()
 }

@@ -5,13 +5,14 @@
 //! it.
 
 use crate::shared::provisional_rows::is_provisional;
+use crate::shared::secrets::kept_secrecy::sent;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
 use crate::shared::targets::is_target_named;
 use async_trait::async_trait;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
     Desired, ErrorCode, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row,
-    RowRef, StackDesired, StackId, Step, Stored, TargetName, TypeName, is_target_stack,
+    StackDesired, StackId, Step, Stored, TargetName, TypeName, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_identity::Principal;
@@ -197,9 +198,8 @@ impl HostChecker {
         let mut unchecked = BTreeMap::new();
         let mut refused = None;
         for step in plan.steps.iter().filter(|step| step.configures_target()) {
-            let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
             let label = step.label.as_str();
-            let before = row.and_then(sent);
+            let before = step.row_in(rows).and_then(sent);
             let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
             let change = self.target_change(after, before);
             let verdict = match host.private(&change) {
@@ -357,11 +357,6 @@ fn mismatch(namespace: Option<&str>, type_name: &TypeName) -> Option<Refusal> {
         reason: format!("is used for `{type_name}`, so its `namespace` must be `{needed}`"),
         setting: None,
     })
-}
-
-/// The properties that were last stored for a row.
-fn sent(row: &Row) -> Option<&Stored> {
-    row.current.as_ref().map(|object| &object.sent)
 }
 
 fn record_id(operation: &OperationId) -> String {

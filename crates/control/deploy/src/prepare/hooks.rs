@@ -21,7 +21,7 @@ impl Preparer {
     ) -> Result<(), ControlError> {
         let mut with_hooks = Vec::new();
         for step in prepared.plan.steps.iter().filter(|step| step.hooks.is_some()) {
-            with_hooks.extend(prepared.rows.iter().find(|row| step.row.existing() == Some(&row.id)).cloned());
+            with_hooks.extend(step.row_in(&prepared.rows).cloned());
         }
         if with_hooks.is_empty() {
             return Ok(());

@@ -1,7 +1,8 @@
 //! Facts about the steps of a plan.
 
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{Action, InputLeaf, Plan, StackId, Step};
+use formwork_core_model::{Action, InputLeaf, Plan, RowId, StackId, Step};
+use std::collections::BTreeSet;
 
 pub use formwork_planner::ResourceKey;
 
@@ -33,4 +34,9 @@ pub(crate) fn is_pending_target(step: &Step) -> bool {
 pub fn deletes_for_good(plan: &Plan, step: &Step) -> bool {
     step.action == (Action::Delete { replacing: false }) && !step.is_target()
         || GroupChanges::from_step(plan, step).is_some_and(|changes| changes.deleted().next().is_some())
+}
+
+/// The existing rows that have a step of some kind.
+pub(crate) fn rows_with(plan: &Plan, is_selected: fn(&Step) -> bool) -> BTreeSet<&RowId> {
+    plan.steps.iter().filter(|step| is_selected(step)).filter_map(|step| step.row.existing()).collect()
 }

@@ -1,7 +1,7 @@
 //! Stores the files that an operation uploads, and notes them among the last versions of their resources.
 
 use crate::prepare::PreparedPlan;
-use formwork_core_model::{Metadata, ProjectId, RowId, RowRef};
+use formwork_core_model::{Metadata, ProjectId, RowId};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use formwork_services::services::blocking::BlockingPool;
@@ -26,10 +26,7 @@ pub(super) async fn writes(
     let mut sent: BTreeMap<&RowId, Vec<&str>> = BTreeMap::new();
     for step in &prepared.plan.steps {
         if step.action.has_effect() && services.catalog.hints().upload(&step.type_name).is_some() {
-            let row = match &step.row {
-                RowRef::Existing(id) => id,
-                RowRef::New(number) => &minted[*number as usize],
-            };
+            let Some(row) = step.row.id(minted) else { unreachable!("each new row has a minted id") };
             sent.entry(row).or_default().extend(digests(&step.metadata));
         }
     }

@@ -7,7 +7,7 @@ use crate::prepare::PreparedPlan;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Json, Observation, OperationId, OperationKind, PinnedType, Planned, Row, RowId, StackId, Step,
-    TypeName, is_target_stack, same,
+    TypeName, is_target_stack,
 };
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Original, Record};
@@ -183,7 +183,8 @@ impl<'a> StackPlan<'a> {
             }
             let is_unnoticed = match step.action {
                 Action::Create | Action::Update | Action::Replace => {
-                    self.rows.get(id).is_some_and(|row| !is_edited(step, row))
+                    let object = self.rows.get(id).and_then(|row| row.current.as_ref());
+                    object.is_some_and(|object| step.declares_as_sent(object) != Some(false))
                 }
                 Action::Read => self.data_sources.contains(id),
                 _ => false,
@@ -200,14 +201,6 @@ impl<'a> StackPlan<'a> {
             log.unfinished.insert(beginning.operation.clone(), changing);
         }
     }
-}
-
-/// Whether a step certainly sends other properties than the last one did. The next plan then finds that without a read.
-fn is_edited(step: &Step, row: &Row) -> bool {
-    let declared = step.after.as_ref().and_then(Planned::comparable);
-    declared
-        .zip(row.current.as_ref())
-        .is_some_and(|(declared, object)| !same(&declared, &object.sent.comparable()))
 }
 
 /// A stack's record after a plan, with the stored one that it replaces.

@@ -67,7 +67,7 @@ pub(crate) fn lacking_variable<'s>(
     if let Some(after) = &step.after {
         return first_not_given(&CallView::new(after), given);
     }
-    let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
+    let row = step.row_in(rows)?;
     first_not_given(&CallView::new(&row.current.as_ref()?.sent), given)
 }
 

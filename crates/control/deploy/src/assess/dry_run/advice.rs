@@ -97,7 +97,7 @@ fn omitted_properties_hint(prepared: &PreparedPlan, step: &Step) -> Option<Strin
     if step.action != Action::Update || prepared.plan.ownership(step) == Ownership::Full {
         return None;
     }
-    let row = prepared.rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
+    let row = step.row_in(&prepared.rows)?;
     let object = row.current.as_ref()?;
     let declared = step.after.as_ref()?;
     let mut edits = Vec::new();

@@ -4,7 +4,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::shared::steps::{ResourceKey, key_of};
-use formwork_core_model::{Action, Diagnostic, ErrorCode, NativeId, Patch, Path, Plan, RowRef, Step};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, NativeId, Plan, RowRef, Step};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +40,7 @@ fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diag
 
 /// The error for one such update, which names the changed properties.
 fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
-    let changes = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+    let changes = step.patch_operations();
     let mut names: Vec<String> =
         changes.iter().take(MAX_NAMED).map(|change| format!("`{}`", change.path)).collect();
     if changes.len() > MAX_NAMED {
@@ -55,6 +55,5 @@ fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
         "to overwrite that object, give the resource its id as `importId` or pass `--force={}`; to create another, change the label",
         shell_word(label)
     );
-    let path = Path::of(["resources"]).key(label);
-    Diagnostic::error(ErrorCode::ImportRefused, path, message).at_step(step).hint(hint)
+    Diagnostic::step_error(step, ErrorCode::ImportRefused, message).hint(hint)
 }

@@ -9,6 +9,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
+use crate::shared::steps::stack_name;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::setting_names::is_only_credential;
 use formwork_core_model::target::CONFIG;
@@ -266,11 +267,8 @@ impl<'a> TargetChange<'a> {
 
     /// The error for steps on displaced resources, which says how to point the target back or give them up.
     fn refusal(&self, entry: &Displacement, steps: &[&Step]) -> ControlError {
-        let mut addresses = Vec::new();
-        for step in steps {
-            let stack = self.context.plan.stacks.iter().find(|stack| stack.id == step.stack);
-            addresses.push(format!("{}/{}", stack.map_or("", |stack| &*stack.key.name), step.label));
-        }
+        let address = |step: &&Step| format!("{}/{}", stack_name(self.context.plan, &step.stack), step.label);
+        let mut addresses: Vec<String> = steps.iter().map(address).collect();
         addresses.sort_unstable();
         addresses.dedup();
         let named: Vec<_> = addresses.iter().take(MAX_NAMED).map(|address| shell_word(address)).collect();

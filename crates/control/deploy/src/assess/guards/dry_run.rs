@@ -74,6 +74,5 @@ fn warning(context: &GuardContext<'_>, step: &Step, refused: &RefusedStep) -> Di
         _ => (ErrorCode::InvalidValue, "Cannot create"),
     };
     let message = format!("{failure} `{}`: {}.", step.label, refused.message.trim_end_matches('.'));
-    let warning = Diagnostic::warning(code, Path::of(["resources", step.label.as_str()]), message);
-    Diagnostic { hint: advice::hint(context, step, refused), ..warning.at_step(step) }
+    Diagnostic { hint: advice::hint(context, step, refused), ..Diagnostic::step_warning(step, code, message) }
 }

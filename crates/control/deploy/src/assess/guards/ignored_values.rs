@@ -97,7 +97,6 @@ fn refusal(step: &Step, row: &Row, path: &Path) -> Diagnostic {
     let change = if row.label == *label { "moves".to_owned() } else { format!("takes over `{}`", row.label) };
     let message =
         format!("`{label}` {change}, and would overwrite a value in `{path}` that is ignored so far");
-    Diagnostic::error(ErrorCode::ProtectedResource, Path::of(["resources", label.as_str()]), message)
-        .at_step(step)
+    Diagnostic::step_error(step, ErrorCode::ProtectedResource, message)
         .hint("keep its ignored paths for this apply; to set the declared value, remove them in the next")
 }

@@ -3,7 +3,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_core_model::{Action, Condition, ImmutableRule, Patch, Plan, Step};
+use formwork_core_model::{Action, Condition, ImmutableRule, Plan, Step};
 use formwork_services::error::ControlError;
 
 /// Adds a foreseen failure for each update that changes an immutable property of a platform type.
@@ -31,8 +31,7 @@ fn rejected_update(plan: &Plan, step: &Step) -> Option<ControlError> {
     if !matches!(rule, ImmutableRule::Refuse { .. }) || step.when != Condition::Always {
         return None;
     }
-    let Patch::Final(patch) = &step.patch else { return None };
-    let change = patch.iter().find(|change| change.immutable && change.after.is_some())?;
+    let change = step.patch_operations().iter().find(|change| change.immutable && change.after.is_some())?;
     let message = format!(
         "`{}.{}` cannot change after creation. Revert it, or declare a new resource.",
         step.label, change.path

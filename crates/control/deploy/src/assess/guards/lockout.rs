@@ -29,7 +29,7 @@ pub(super) async fn check(
         if !step.is_target() || step.action != Action::Update || sets_its_secret(plan, step) {
             continue;
         }
-        let Some(target) = prepared.rows.iter().find(|row| step.row.existing() == Some(&row.id)) else {
+        let Some(target) = step.row_in(&prepared.rows) else {
             continue;
         };
         if target.current.as_ref().is_some_and(|object| digests_in(&object.sent).next().is_some())

@@ -3,7 +3,7 @@
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Json, LookupRule, NativeId, Path, Plan, Planned, StackId, Step,
+    Action, Diagnostic, ErrorCode, Json, LookupRule, NativeId, Plan, Planned, StackId, Step,
 };
 use formwork_services::error::ControlError;
 use futures_util::future::try_join_all;
@@ -41,8 +41,7 @@ pub(super) async fn check(
                 "`{}` cannot be created: stack `{stack}` manages `{native_id}` as `{}`",
                 step.label, owner.label
             );
-            let path = Path::of(["resources"]).key(step.label.as_str());
-            let error = Diagnostic::error(ErrorCode::LooksRenamed, path, message).at_step(step);
+            let error = Diagnostic::step_error(step, ErrorCode::LooksRenamed, message);
             let renamed = stack_alias_advice(context, step, &owner.stack, &stack);
             let hint = format!("to move it here, add `alias = \"{stack}/{}\"`{renamed}", owner.label);
             errors.push(error.hint(hint));

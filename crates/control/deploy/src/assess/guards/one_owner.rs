@@ -7,6 +7,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
+use crate::shared::steps::rows_with;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Json, Object, Path, Plan,
     Row, RowId, Step, TargetName, TypeName,
@@ -15,7 +16,7 @@ use formwork_engine_core::{OtherOwner, may_be_shared, object_for_step};
 use formwork_planner::ObjectName;
 use formwork_services::error::ControlError;
 use futures_util::future::join_all;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The actor that plugins see in the reads of this check.
@@ -92,15 +93,13 @@ fn judge(
     owners: &[Vec<OtherOwner>],
     catalog: &dyn Catalog,
 ) -> Diagnostics {
-    let rows_with = |predicate: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| predicate(step)).filter_map(|step| step.row.existing()).collect()
-    };
-    let leaving = rows_with(|step| match step.action {
+    let leaving = rows_with(plan, |step| match step.action {
         Action::Delete { .. } | Action::Replace => step.when == Condition::Always,
         _ => step.action == Action::Forget,
     });
-    let retained =
-        rows_with(|step| step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain);
+    let retained = rows_with(plan, |step| {
+        step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain
+    });
     let mut creates = Creates { plan, by_name: BTreeMap::new() };
     let mut found = Diagnostics::default();
     for (deletion, owners) in deletions.iter().zip(owners) {

@@ -3,9 +3,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, ErrorCode, Path, RowRef, Step, Subject,
-};
+use formwork_core_model::{Action, Condition, DeletionPolicy, Diagnostic, ErrorCode, Path, Step, Subject};
 use formwork_services::error::ControlError;
 
 /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
@@ -17,8 +15,7 @@ pub(super) async fn check(
     let mut found = Vec::new();
     let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| deletes_replaced(step)).collect();
     for step in steps {
-        let RowRef::Existing(id) = &step.row else { continue };
-        let row = prepared.rows.iter().find(|row| row.id == *id);
+        let row = step.row_in(&prepared.rows);
         let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
         let project = &prepared.plan.project;
         let id = object.native_id.as_str();

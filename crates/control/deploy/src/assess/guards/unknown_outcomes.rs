@@ -6,7 +6,7 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::guards::modules::ModuleDecisions;
 use crate::shared::request::Intent;
 use crate::shared::request::decisions::decided_steps;
-use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, Row, RowId, RowRef, Step};
+use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, Row, RowId, Step};
 use formwork_engine_core::{is_decidable, needs_decision, shortest_name};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -57,10 +57,8 @@ pub(super) async fn check(
 fn unknown_creates<'p>(plan: &'p Plan, rows: &'p [Row]) -> impl Iterator<Item = (&'p Step, &'p Row)> {
     let is_open = |row: &&Row| row.intent.as_ref().is_some_and(|intent| is_decidable(plan, intent));
     let open: HashMap<&RowId, &Row> = rows.iter().filter(is_open).map(|row| (&row.id, row)).collect();
-    plan.steps.iter().filter(|step| step.action == Action::Resolve).filter_map(move |step| match &step.row {
-        RowRef::Existing(id) => Some((step, *open.get(id)?)),
-        RowRef::New(_) => None,
-    })
+    let resolves = plan.steps.iter().filter(|step| step.action == Action::Resolve);
+    resolves.filter_map(move |step| Some((step, *open.get(step.row.existing()?)?)))
 }
 
 /// Warns of a create without a decision, and foresees its failure if Formwork cannot find its object by itself.

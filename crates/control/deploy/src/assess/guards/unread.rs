@@ -5,14 +5,14 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use crate::shared::steps::is_pending_target;
+use crate::shared::steps::{is_pending_target, rows_with};
 use formwork_core_model::{
     Action, Condition, Diagnostic, ErrorCode, Observation, Path, Plan, Row, RowId, Step, Subject,
     is_target_stack,
 };
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The most targets that an error lists.
 const MAX_TARGETS: usize = 20;
@@ -55,11 +55,9 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
     if unread.is_empty() {
         return Vec::new();
     }
-    let rows_with = |predicate: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| predicate(step)).filter_map(|step| step.row.existing()).collect()
-    };
-    let kept = rows_with(may_keep);
-    let written = rows_with(always_writes);
+
+    let kept = rows_with(plan, may_keep);
+    let written = rows_with(plan, always_writes);
     let pending: Vec<&Step> = plan.steps.iter().filter(|step| is_pending_target(step)).collect();
     let mut by_target: BTreeMap<&str, Vec<(&Row, &str)>> = BTreeMap::new();
     for row in rows.iter().filter(|row| kept.contains(&row.id) && !written.contains(&row.id)) {

@@ -5,7 +5,7 @@ use crate::observe::drift::{DriftFound, ResourceDrift};
 use crate::shared::restore::succeeded_steps;
 use formwork_core_model::group::is_action;
 use formwork_core_model::{
-    Entry, Guard, JournalEntry, OperationStatus, Outcome, Patch, Plan, ProjectId, Row, RowId, Step,
+    Entry, Guard, JournalEntry, OperationStatus, Outcome, Plan, ProjectId, Row, RowId, Step,
 };
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -56,7 +56,7 @@ fn explains(step: &Step, drift: &DriftFound) -> bool {
         DriftFound::Gone => true,
         DriftFound::Changed(changes) => {
             let naming = step.naming_properties();
-            let planned = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+            let planned = step.patch_operations();
             changes.iter().all(|change| {
                 let is_lost_in_group = change.is.is_none()
                     && planned.iter().any(|own| is_action(&own.path) && change.path.contains(&own.path));

@@ -183,7 +183,7 @@ fn row_overwrite(
         }
         DriftFound::Gone | DriftFound::Unreadable(_) => {}
     }
-    let is_edited = !declares_as_sent(first, row);
+    let is_edited = row.current.as_ref().and_then(|object| first.declares_as_sent(object)) != Some(true);
     Some(Overwrite {
         resource: key_of(first),
         drift,
@@ -380,12 +380,4 @@ fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
     let [sent, live] =
         [&intent.sent, properties].map(|value| value.at(path).unwrap_or_default().comparable());
     intent.kind == IntentKind::Update && same(&sent, &live)
-}
-
-/// Whether a step declares what its row's object was sent last.
-fn declares_as_sent(step: &Step, row: &Row) -> bool {
-    let declared = step.after.as_ref().and_then(Planned::comparable);
-    declared
-        .zip(row.current.as_ref())
-        .is_some_and(|(declared, object)| same(&declared, &object.sent.comparable()))
 }

@@ -71,7 +71,7 @@ pub(crate) fn kept_in(prepared: &PreparedPlan) -> Vec<MissingPatch<'_>> {
 
 fn kept_by<'a>(step: &'a Step, rows: &'a [Row]) -> Option<MissingPatch<'a>> {
     let mark = PatchMark::from_metadata(&step.metadata)?;
-    let row = rows.iter().find(|row| step.row.existing() == Some(&row.id))?;
+    let row = step.row_in(rows)?;
     let sent = &row.current.as_ref()?.sent;
     let edit = |property: PatchedProperty| {
         let path = Path::of([&property.name]);

@@ -90,7 +90,7 @@ impl<'a> Sides<'a> {
         let is_declared =
             |tree: &Planned, name: &Arc<str>| tree.child(&Segment::Key(Arc::clone(name))).is_some();
         let mut old = members_of(Some(&before.own));
-        let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+        let patch = step.patch_operations();
         if step.patch == Patch::AtRuntime {
             // Without a patch, nothing says what becomes of a value that is not declared any more.
             let sent = self.object(step).and_then(|object| planned(&object.sent)).unwrap_or_default();

@@ -5,9 +5,7 @@ use super::names::NameCheck;
 use super::properties::{Words, names_key};
 use super::subjects::JudgedChange;
 use crate::shared::history::Notes;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, Patch, Path, Planned, Segment, Severity, SourceRange, Subject,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Planned, Segment, Severity, SourceRange, Subject};
 use formwork_services::services::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleSettings};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -178,7 +176,7 @@ fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Optio
         return step.place.clone();
     }
     let Some(path) = path else { return step.place.clone() };
-    let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+    let patch = step.patch_operations();
     let mut path = declared_path(&subject.after.own, path);
     while !path.is_root() {
         let pointer = path.pointer();

@@ -35,7 +35,7 @@ pub(super) fn changes(step: &Step) -> Vec<PropertyChange> {
     for (name, value) in earlier(step).and_then(|all| all.members()).unwrap_or_default() {
         arguments.entry(name).or_default().before = Some(value);
     }
-    let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+    let patch = step.patch_operations();
     let mut all = Vec::new();
     for (name, argument) in arguments {
         let change = patch.iter().find(|change| change.path == Path::of([&name]));

@@ -79,7 +79,7 @@ impl PropertyEntry {
     pub(crate) fn from_step(step: &Step, [sent, echo]: [Option<&Stored>; 2], path: &Path) -> Option<Self> {
         let before = sent.and_then(|sent| member(sent, path));
         let after = step.after.as_ref()?.at(path).and_then(|after| after.comparable());
-        let patch = if let Patch::Final(patch) = &step.patch { &patch[..] } else { &[] };
+        let patch = step.patch_operations();
         let [live, answered] = [step.before.as_ref(), echo].map(|properties| member(properties?, path));
         // A patch does not mark drift where the declaration has changed too.
         let differs =

@@ -3,7 +3,7 @@
 //! After an interrupted create, it may be unknown whether the object exists. The next plan has a `resolve` step for it.
 
 use formwork_core_model::group::is_module_call;
-use formwork_core_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
+use formwork_core_model::{Action, NativeId, Plan, Row, Step, StepId};
 use formwork_engine_core::{decision_names, is_decidable};
 use formwork_services::error::ControlError;
 use indexmap::IndexMap;
@@ -24,7 +24,7 @@ pub(crate) fn decided_steps(
 ) -> Result<BTreeMap<StepId, Option<NativeId>>, ControlError> {
     let mut steps = BTreeMap::new();
     for (name, adopt) in decisions {
-        let step = named_step(plan, name, |step| has_decidable_create(plan, &step.row, rows))?;
+        let step = named_step(plan, name, |step| has_decidable_create(plan, step, rows))?;
         if steps.insert(step.id, adopt.clone()).is_some() {
             return Err(ControlError::validation(format!("'{}' has more than one decision.", step.label)));
         }
@@ -84,8 +84,7 @@ fn without_call(plan: &Plan, name: &str) -> Option<String> {
 }
 
 /// Whether a row has an interrupted create that the user may decide.
-fn has_decidable_create(plan: &Plan, row: &RowRef, rows: &[Row]) -> bool {
-    let RowRef::Existing(id) = row else { return false };
-    let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());
+fn has_decidable_create(plan: &Plan, step: &Step, rows: &[Row]) -> bool {
+    let intent = step.row_in(rows).and_then(|row| row.intent.as_ref());
     intent.is_some_and(|intent| is_decidable(plan, intent))
 }

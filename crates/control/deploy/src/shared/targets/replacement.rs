@@ -2,21 +2,20 @@
 //!
 //! A *portable* type's objects may be created again on another target.
 
+use crate::shared::steps::rows_with;
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, RowId, Segment,
-    SourceRange, Step, Stored, StoredLeaf, digest_of, same,
+    SourceRange, Stored, StoredLeaf, Tree, digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The rows whose objects a plan deletes or forgets without replacing them, or moves to another target.
 pub fn leaving(plan: &Plan) -> BTreeSet<&RowId> {
-    let leaves = |step: &'_ Step| {
+    rows_with(plan, |step| {
         matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
             || step.move_source().is_some_and(|source| source.target.is_some())
-    };
-    let rows = plan.steps.iter().filter(|step| leaves(step)).filter_map(|step| step.row.existing());
-    rows.collect()
+    })
 }
 
 /// The last part of a path, if it is a key.
@@ -93,7 +92,7 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
         ) => false,
         (Expr::Array(_) | Expr::Object(_) | Expr::Plain(Json::Object(_) | Json::Array(_)), _) => {
             let now = parts(now);
-            now.len() != parts_of(before).len()
+            now.len() != parts(before).len()
                 || now
                     .iter()
                     .any(|(at, now)| before.child(at).is_none_or(|before| differs(now, &before, key)))
@@ -103,15 +102,7 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
 }
 
 /// The members of a declared object, or the elements of a declared list.
-fn parts(value: &Expr) -> Vec<(Segment, Expr)> {
-    match value.members() {
-        Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),
-        None => (0..).map_while(|at| Some((Segment::Index(at), value.child(&Segment::Index(at))?))).collect(),
-    }
-}
-
-/// The members of a stored object, or the elements of a stored list.
-fn parts_of(value: &Stored) -> Vec<(Segment, Stored)> {
+fn parts<L: Clone>(value: &Tree<L>) -> Vec<(Segment, Tree<L>)> {
     match value.members() {
         Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),
         None => (0..).map_while(|at| Some((Segment::Index(at), value.child(&Segment::Index(at))?))).collect(),

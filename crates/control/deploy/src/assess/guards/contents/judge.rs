@@ -5,8 +5,8 @@ use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use crate::authorise::HIDDEN_RESOURCE;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Path, Plan,
-    Sameness, StackId, Step,
+    Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Plan, Sameness,
+    StackId, Step,
 };
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,8 +122,7 @@ impl Loss<'_> {
                     .hint(self.remedy());
             }
         };
-        Diagnostic::error(ErrorCode::ProtectedResource, path_of(step), cannot(safeguard))
-            .at_step(step)
+        Diagnostic::step_error(step, ErrorCode::ProtectedResource, cannot(safeguard))
             .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
     }
 
@@ -176,8 +175,7 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
     if let Some(reason) = &contents.refusal {
         let message = format!("Cannot delete `{label}`: {reason}");
-        let refusal = Diagnostic::error(ErrorCode::BlockedDeletion, path_of(step), message);
-        found.push(refusal.at_step(step));
+        found.push(Diagnostic::step_error(step, ErrorCode::BlockedDeletion, message));
     }
     if contents.unmanaged.is_empty() {
         return found;
@@ -235,8 +233,4 @@ pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
         }
     }
     errors
-}
-
-fn path_of(step: &Step) -> Path {
-    Path::of(["resources"]).key(step.label.as_str())
 }

@@ -3,8 +3,7 @@
 use crate::prepare::PreparedPlan;
 use formwork_core_model::group::{CallView, GroupChanges};
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, Path, Planned, RowObject, Step,
-    same,
+    Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, RowObject, Step,
 };
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,9 +94,7 @@ impl ModuleCall<'_> {
         let Self { step, object, deleted, all, is_requested } = self;
         // An update that only lifts the safeguard is allowed. Otherwise it could never be lifted from a module that
         // deletes an object in every run, as a module does with a tainted one.
-        let declared = step.after.as_ref().and_then(Planned::comparable);
-        let is_as_applied = step.action == Action::Update
-            && declared.is_some_and(|declared| same(&declared, &object.sent.comparable()));
+        let is_as_applied = step.action == Action::Update && step.declares_as_sent(object) == Some(true);
         let is_lifted = step.deletion_policy == DeletionPolicy::Delete;
         let policy = if is_lifted { object.deletion_policy } else { step.deletion_policy };
         let (state, setting) = match policy {
@@ -130,10 +127,8 @@ impl ModuleCall<'_> {
     }
 
     fn error(&self, text: &str, hint: String) -> Diagnostic {
-        let label = self.step.label.as_str();
-        let path = Path::of(["resources", label]);
-        let message = format!("`{label}` {text}");
-        Diagnostic::error(ErrorCode::ProtectedResource, path, message).at_step(self.step).hint(hint)
+        let message = format!("`{}` {text}", self.step.label);
+        Diagnostic::step_error(self.step, ErrorCode::ProtectedResource, message).hint(hint)
     }
 }
 

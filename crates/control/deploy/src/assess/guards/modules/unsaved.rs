@@ -6,7 +6,7 @@
 use crate::prepare::PreparedPlan;
 use crate::shared::request::decisions::Decisions;
 use formwork_core_model::group::{Decided, UNSAVED};
-use formwork_core_model::{Action, ErrorCode, Json, NativeId, Path, RowId, RowRef, Step};
+use formwork_core_model::{Action, ErrorCode, Json, NativeId, Path, RowId, Step};
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::{ObjectAddress, shell_word};
 use formwork_services::error::ControlError;
@@ -99,10 +99,8 @@ fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, ModuleCall<'_>> {
         step.action.has_effect() && step.action != Action::Resolve && prepared.plan.is_group(&step.type_name)
     };
     for step in prepared.plan.steps.iter().filter(runs) {
-        let RowRef::Existing(id) = &step.row else { continue };
-        let Some(row) = prepared.rows.iter().find(|row| row.id == *id && row.current.is_some()) else {
-            continue;
-        };
+        let Some(row) = step.row_in(&prepared.rows).filter(|row| row.current.is_some()) else { continue };
+        let id = &row.id;
         let seen = prepared.live(id);
         let unsaved =
             seen.and_then(|properties| properties.at(&Path::of([UNSAVED]))?.masked().as_object().cloned());
