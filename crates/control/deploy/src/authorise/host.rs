@@ -7,12 +7,12 @@
 use crate::shared::provisional_rows::is_provisional;
 use crate::shared::secrets::kept_secrecy::sent;
 use crate::shared::targets::endpoints::{Endpoints, NewEndpoint};
-use crate::shared::targets::is_target_named;
+use crate::shared::targets::visible_target;
 use async_trait::async_trait;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
     Desired, ErrorCode, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row,
-    StackDesired, StackId, Step, Stored, TargetName, TypeName, is_target_stack,
+    StackDesired, StackId, Step, Stored, TargetName, TypeName,
 };
 use formwork_engine::Ending;
 use formwork_identity::Principal;
@@ -70,14 +70,7 @@ impl HostChecker {
         may_connect: bool,
     ) -> Result<(), ControlError> {
         let Some(host) = &self.services.host else { return Ok(()) };
-        let endpoints = Endpoints {
-            desired,
-            rows,
-            moves,
-            key: &self.services.key,
-            conventions: self.services.conventions,
-            confined: &[],
-        };
+        let endpoints = Endpoints { moves, ..Endpoints::new(&self.services, desired, rows) };
         let refusal = |stack: &StackId, label: &str| {
             let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, label) else { return None };
             let before = endpoints.stored(stack, label).and_then(sent);
@@ -117,9 +110,7 @@ impl HostChecker {
             if !seen.insert((&question.stack, label)) {
                 return None;
             }
-            let is_visible = |row: &&Row| row.stack == question.stack || is_target_stack(&row.stack);
-            let before =
-                rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
+            let before = visible_target(rows, &question.stack, label).and_then(sent);
             let change = self.target_change(Config::planned(&declared.planned), before);
             Some((label, refusal_to_connect(host, &change, is_limited(principal))?))
         });

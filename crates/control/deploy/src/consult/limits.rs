@@ -10,13 +10,12 @@ use crate::authorise::AuthorisedCaller;
 use crate::sent_code::ConfinedCall;
 use crate::shared::request::Asked;
 use crate::shared::targets::adjustment::plans_adjustment;
-use crate::shared::targets::is_target_named;
+use crate::shared::targets::visible_target;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target_config::Config;
 use formwork_core_model::{
-    Desired, Json, Label, Planned, RefTarget, ResourceKind, Row, RowId, StackKey, TargetName,
-    is_target_stack, references_in,
+    Desired, Json, Label, Planned, RefTarget, ResourceKind, Row, RowId, StackKey, TargetName, references_in,
 };
 use formwork_planner::{Piece, PlanRequest, Question, QuestionValue};
 use formwork_services::error::ControlError;
@@ -79,10 +78,7 @@ impl ProviderPlanner {
                 provider_plan_cache.unasked.entry(unapplied).or_default().insert(question.label.clone());
             }
             let name = &question.target.name;
-            let stored = targets.iter().copied().find(|target| {
-                (target.stack == question.stack || is_target_stack(&target.stack))
-                    && is_target_named(target, name.as_str())
-            });
+            let stored = visible_target(targets.iter().copied(), &question.stack, name.as_str());
             let settings =
                 question.target.declared.as_ref().filter(|declared| !only_adjusts(stored, declared));
             let has_new_inputs = request.catalog.kind_of(&question.type_name) == ResourceKind::DataSource

@@ -160,10 +160,11 @@ impl Locator {
         }
         let _timer = crate::shared::timer::Timer::start();
         let _stage = Stage::for_desired("locate", desired);
-        let key = &self.services.key;
-        let conventions = self.services.conventions;
-        let endpoints =
-            Endpoints { desired, rows, moves: &state.moves, key, conventions, confined: &state.confined };
+        let endpoints = Endpoints {
+            moves: &state.moves,
+            confined: &state.confined,
+            ..Endpoints::new(&self.services, desired, rows)
+        };
         let mut checks = Vec::new();
         let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {

@@ -9,7 +9,6 @@ use formwork_core_model::target_config::Config;
 use formwork_core_model::{Desired, Row, StoredLeaf, is_target_stack};
 use formwork_engine::Endpoint;
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
 
 impl Observer {
     /// Checks the declared targets against the server's machine, and notes those whose new settings a caller who may only plan
@@ -29,9 +28,7 @@ impl Observer {
         if state.may_connect {
             return Ok(());
         }
-        let Services { key, conventions, .. } = &*self.services;
-        let endpoints =
-            Endpoints { desired, rows, moves: &state.moves, key, conventions: *conventions, confined: &[] };
+        let endpoints = Endpoints { moves: &state.moves, ..Endpoints::new(&self.services, desired, rows) };
         for stack in &desired.stacks {
             if !is_target_stack(&stack.id) {
                 continue;

@@ -31,14 +31,7 @@ impl Observer {
         going: &[&Row],
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
-        let endpoints = Endpoints {
-            desired,
-            rows,
-            moves: &[],
-            key: &self.services.key,
-            conventions: self.services.conventions,
-            confined: &[],
-        };
+        let endpoints = Endpoints::new(&self.services, desired, rows);
         let mut renewed = Vec::new();
         let mut unchanged = Vec::new();
         let Some(stack) = desired.stacks.first() else { return Ok(SecretSlots::new()) };

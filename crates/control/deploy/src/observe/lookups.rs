@@ -40,14 +40,7 @@ impl Observer {
         if caller.may_connect() {
             return Ok(true);
         }
-        let endpoints = Endpoints {
-            desired,
-            rows,
-            moves: &[],
-            key: &self.services.key,
-            conventions: self.services.conventions,
-            confined: &[],
-        };
+        let endpoints = Endpoints::new(&self.services, desired, rows);
         let stack = target_stack(&desired.project);
         match endpoints.after_plan(&stack, target) {
             NewEndpoint::Unknown => Ok(false),

@@ -141,15 +141,8 @@ impl Observer {
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
         let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.services.catalog);
         let project = &desired.project;
-        let moves = &relocations.moves;
-        let endpoints = Endpoints {
-            desired,
-            rows: all,
-            moves,
-            key: &self.services.key,
-            conventions: self.services.conventions,
-            confined: &relocations.confined,
-        };
+        let Relocations { moves, confined, .. } = relocations;
+        let endpoints = Endpoints { moves, confined, ..Endpoints::new(&self.services, desired, all) };
         let takes_part_in_planning = |row: &Row| {
             let abilities = self.services.catalog.get(&row.type_name).map(|rules| rules.abilities());
             abilities.is_some_and(|abilities| abilities.plans || abilities.dry_runs)

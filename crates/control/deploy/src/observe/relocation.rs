@@ -92,12 +92,9 @@ impl Observer {
             // A move can give a reference in a target another value.
             self.admit_targets(caller, desired, rows, state).await?;
             let endpoints = Endpoints {
-                desired,
-                rows,
                 moves: &state.moves,
-                key: &self.services.key,
-                conventions: self.services.conventions,
                 confined: &state.confined,
+                ..Endpoints::new(&self.services, desired, rows)
             };
             let project = &desired.project;
             let may_connect = state.may_connect;

@@ -2,8 +2,8 @@
 
 use super::Starter;
 use crate::consult::refresh::read_log::{PlanningBasis, ReadLog, deletion, record_id, stored_config};
-use crate::consult::refresh::target_of;
 use crate::prepare::PreparedPlan;
+use crate::shared::targets::visible_target;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Json, Observation, OperationId, OperationKind, PinnedType, Planned, Row, RowId, StackId, Step,
@@ -169,8 +169,7 @@ impl<'a> StackPlan<'a> {
         if let Some(step) = self.prepared.plan.steps.iter().rfind(is_own_step) {
             return step.as_target().config().map_or_default(|config| config.masked());
         }
-        let targets: Vec<&Row> = self.prepared.rows.iter().filter(|row| row.is_target()).collect();
-        stored_config(target_of(&targets, self.stack, name))
+        stored_config(visible_target(&self.prepared.rows, self.stack, name))
     }
 
     /// Records the rows that the operation changes or reads again although their declarations are as last applied.

@@ -20,7 +20,7 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use crate::observe::drift::known_drift::KnownDrift;
 use crate::shared::request::Refresh;
-use crate::shared::targets::is_target_named;
+use crate::shared::targets::visible_target;
 use formwork_core_model::{
     Catalog as _, Certainty, Label, Object, Row, RowId, RowStatus, StackId, group, is_target_stack,
 };
@@ -162,7 +162,8 @@ impl ProviderPlanner {
                 .is_some_and(|known| object.drifted_since.is_some() || known.gone_since(row).is_some());
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
-                let config = read_log::stored_config(target_of(&targets, &row.stack, target));
+                let config =
+                    read_log::stored_config(visible_target(targets.iter().copied(), &row.stack, target));
                 PlanningBasis::from_target(&self.services.catalog, &object.type_name, target, &config)
             });
             let is_trusted = self.is_settled(row)
@@ -214,10 +215,4 @@ impl ProviderPlanner {
         }
         Ok(displaced)
     }
-}
-
-/// The row of the target that a stack means by a name.
-pub(crate) fn target_of<'r>(targets: &[&'r Row], stack: &StackId, name: &str) -> Option<&'r Row> {
-    let is_visible = |target: &Row| target.stack == *stack || is_target_stack(&target.stack);
-    targets.iter().copied().find(|target| is_target_named(target, name) && is_visible(target))
 }

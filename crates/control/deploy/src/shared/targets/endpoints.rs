@@ -1,8 +1,8 @@
 //! Builds endpoints for connecting to a target as it is declared, before that declaration is stored.
 
 use super::adjustment::only_adjusts;
-use super::is_target_named;
 use super::replacement::changed_keys;
+use super::visible_target;
 use crate::shared::provisional_rows::provisional_target_row;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;
@@ -12,6 +12,7 @@ use formwork_core_model::{
 };
 use formwork_engine::Endpoint;
 use formwork_planner::{Move, referred_operand, referred_value};
+use formwork_services::services::Services;
 use formwork_services::services::conventions::StackConventions;
 
 /// The targets of a request, declared and stored.
@@ -38,10 +39,21 @@ pub(crate) enum NewEndpoint {
 }
 
 impl<'a> Endpoints<'a> {
+    /// The targets of a request that moves nothing, and confines none of them.
+    pub(crate) fn new(services: &'a Services, desired: &'a Desired, rows: &'a [Row]) -> Self {
+        Self {
+            desired,
+            rows,
+            moves: &[],
+            key: &services.key,
+            conventions: services.conventions,
+            confined: &[],
+        }
+    }
+
     /// The stored target that a name resolves to in a stack.
     pub(crate) fn stored(&self, stack: &StackId, name: &str) -> Option<&'a Row> {
-        let visible = |row: &&Row| row.stack == *stack || is_target_stack(&row.stack);
-        self.rows.iter().filter(visible).find(|row| is_target_named(row, name))
+        visible_target(self.rows, stack, name)
     }
 
     /// The declared target that a name resolves to in a stack, and the stack that declares it.

@@ -11,7 +11,7 @@ use crate::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::prepare::PreparedPlan;
 use crate::shared::same_object::has_same_global_id;
-use crate::shared::targets::is_target_named;
+use crate::shared::targets::visible_target;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::target_config::Config;
@@ -487,7 +487,7 @@ fn target_of(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Conf
     } else {
         None
     };
-    let stored = targets.iter().find(|row| is_target_named(row, name) && is_visible(&row.stack));
+    let stored = visible_target(targets.iter().copied(), object.owner.stack, name);
     let stored = stored.and_then(|row| Some(Config::stored(&row.current.as_ref()?.sent)));
     planned.or(stored).unwrap_or_else(|| Config::sent(Json::Null))
 }
