@@ -2,7 +2,7 @@
 //!
 //! `formwork-model` evaluates them. This type adds the stored text.
 
-use crate::{Digest, FormulaError, InstanceKey, Json, Operand, Part, Secret, Term, read_stored};
+use crate::{Part, Secret, Term, read_stored};
 use std::sync::Arc;
 
 /// A computation on operands. It is cheap to clone.
@@ -11,6 +11,14 @@ pub struct Formula {
     parsed: Arc<formwork_model::Formula>,
     /// The term as it is stored. It is kept, so that a plan is written without encoding the term again.
     program: Arc<str>,
+}
+
+impl std::ops::Deref for Formula {
+    type Target = formwork_model::Formula;
+
+    fn deref(&self) -> &Self::Target {
+        &self.parsed
+    }
 }
 
 impl Formula {
@@ -34,51 +42,9 @@ impl Formula {
         Self { parsed: Arc::new(parsed), program }
     }
 
-    /// Its outermost term.
-    pub fn term(&self) -> &Term {
-        self.parsed.term()
-    }
-
     /// Its term as JSON, with all literals in the clear.
     pub fn program(&self) -> &Arc<str> {
         &self.program
-    }
-
-    /// The value; `None` if it depends on a pending operand.
-    ///
-    /// # Errors
-    /// A function fails on the operands that are known.
-    pub fn evaluate(&self, operands: &[Operand]) -> Result<Option<Json>, FormulaError> {
-        self.parsed.evaluate(operands)
-    }
-
-    /// The digest that a secret result compares as. `secrets` are the digests of the pending operands, in order.
-    ///
-    /// # Errors
-    /// As [`evaluate`](Self::evaluate).
-    pub fn digest(
-        &self,
-        key: &InstanceKey,
-        operands: &[Operand],
-        secrets: &[Digest],
-    ) -> Result<Digest, FormulaError> {
-        self.parsed.digest(key, operands, secrets)
-    }
-
-    /// The value as far as it is known, with `mark(description)` for each unknown part. `name` gives the name of an
-    /// operand. The result shows literals and known operands, so it is not for a secret value.
-    pub fn preview(
-        &self,
-        operands: &[Operand],
-        name: &dyn Fn(usize) -> String,
-        mark: &dyn Fn(&str) -> String,
-    ) -> Json {
-        self.parsed.preview(operands, name, mark)
-    }
-
-    /// The strings to redact besides the result: the secret operands, and all that is derived from them.
-    pub fn traces(&self, operands: &[Operand], is_secret: &dyn Fn(usize) -> bool) -> Secret<Json> {
-        self.parsed.traces(operands, is_secret)
     }
 
     /// The same formula with null in place of some operands. The others keep their positions.
@@ -91,7 +57,7 @@ impl Formula {
     /// new operands are appended to `operands`.
     #[must_use]
     pub fn with_secret_literals(&self, other: Option<&Self>, operands: &mut Vec<Part>) -> Self {
-        let term = hide_differing_literals(self.term(), other.map(Self::term), operands);
+        let term = hide_differing_literals(self.term(), other.map(|other| other.term()), operands);
         let Some(formula) = Self::new(term) else {
             unreachable!("an operand is nested no deeper than a literal")
         };
