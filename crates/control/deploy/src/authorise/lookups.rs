@@ -1,7 +1,7 @@
 //! Authorises a lookup of a data source. It belongs to no stack, and otherwise needs the same permissions as a resource
 //! with the same references.
 
-use super::rules::MissingPermission;
+use super::rules::with_reason;
 use super::{AuthorisedCaller, Effect, Effects, Purpose};
 use crate::authorise::EffectAuthoriser;
 use formwork_access::stacks::{PLAN, STACK_SRN_TYPE};
@@ -48,8 +48,7 @@ impl AuthorisedCaller {
             return self.refusal_to_connect(target).await;
         }
         let reason = format!("it reads a data source at `{target}` with inputs that were never applied");
-        let lacks = lacks.into_iter().map(|lack| MissingPermission { reason: reason.clone(), ..lack });
-        let mut error = self.refusal(&lacks.collect()).await?;
+        let mut error = self.refusal(&with_reason(&lacks, &reason)).await?;
         error.message.push_str(
             " Unless the lookup uses stored secrets with new settings or inputs, the permission to send code to that \
              target is enough: `targets:SendCode`, and `targets:SendCodeToGuardedTarget` if it is guarded.",

@@ -44,7 +44,7 @@ use formwork_services::log::Stage;
 use formwork_services::services::Services;
 use formwork_store_core::{AuditRecord, Store};
 use parking_lot::{Mutex, MutexGuard};
-use rules::{EffectChecker, MissingPermission, may_all};
+use rules::{EffectChecker, MissingPermission, may_all, with_reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use targets::TargetUsage;
@@ -65,7 +65,7 @@ pub struct AuthorisedCaller {
 }
 
 /// An action that the caller is not permitted to perform.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct DeniedAction {
     /// The resource's logical id.
     pub logical_id: String,
@@ -162,11 +162,7 @@ impl AuthorisedCaller {
             if let Some(target) = import {
                 let reason =
                     format!("it imports at the target `{target}`, whose configuration is not stored yet");
-                lacks = covered
-                    .lacks_to_run
-                    .iter()
-                    .map(|lack| MissingPermission { reason: reason.clone(), ..lack.clone() })
-                    .collect();
+                lacks = with_reason(&covered.lacks_to_run, &reason);
             }
         }
         if lacks.is_empty() { Ok(()) } else { Err(self.refusal(&lacks).await?) }
@@ -261,18 +257,9 @@ impl AuthorisedCaller {
         let reason = format!("its plan has to connect to the new address of the target `{target}`");
         let mut lacks = self.covered().lacks_to_run.clone();
         if lacks.is_empty() {
-            let name = target.to_owned();
-            lacks.insert(MissingPermission {
-                action: CHANGE_TARGET,
-                srn_type: TARGET_SRN_TYPE,
-                name,
-                reason: String::new(),
-            });
+            lacks.insert(MissingPermission::new(CHANGE_TARGET, TARGET_SRN_TYPE, target, ""));
         }
-        self.refusal(
-            &lacks.into_iter().map(|lack| MissingPermission { reason: reason.clone(), ..lack }).collect(),
-        )
-        .await
+        self.refusal(&with_reason(&lacks, &reason)).await
     }
 
     /// The further permissions that a caller who may apply the request's stacks would need to apply its plan.
@@ -344,9 +331,7 @@ impl AuthorisedCaller {
     /// Audits the secrets of other stacks that planning may send to a provider.
     pub async fn audit_secrets(&self) -> Result<(), ControlError> {
         if self.may_connect() {
-            for record in self.secret_records() {
-                self.authoriser.store.audit(record).await?;
-            }
+            self.audit_lookup().await?;
         }
         Ok(())
     }

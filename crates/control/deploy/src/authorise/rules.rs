@@ -96,7 +96,12 @@ pub(super) struct MissingPermission {
 }
 
 impl MissingPermission {
-    fn new(action: &'static str, srn_type: &'static str, name: &str, reason: impl Into<String>) -> Self {
+    pub(super) fn new(
+        action: &'static str,
+        srn_type: &'static str,
+        name: &str,
+        reason: impl Into<String>,
+    ) -> Self {
         Self { action, srn_type, name: name.to_owned(), reason: reason.into() }
     }
 
@@ -109,6 +114,11 @@ impl MissingPermission {
     pub(super) fn is_basic(&self) -> bool {
         self.reason.is_empty()
     }
+}
+
+/// The same permissions, all needed for one reason.
+pub(super) fn with_reason(lacks: &BTreeSet<MissingPermission>, reason: &str) -> BTreeSet<MissingPermission> {
+    lacks.iter().map(|lack| MissingPermission { reason: reason.to_owned(), ..lack.clone() }).collect()
 }
 
 /// Decides the effects of one caller's request.

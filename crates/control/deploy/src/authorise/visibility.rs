@@ -11,6 +11,7 @@ use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_rules::Law;
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use formwork_store_core::UnreadableRecord;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,14 +66,16 @@ impl AuthorisedCaller {
         if self.is_unlimited() || !Law::Effects.is_enforced() {
             return BTreeSet::new();
         }
-        let is_visible = |id: &StackId, name: &str| {
-            if self.authoriser.services.conventions.shares_targets(id) {
-                self.sees_stack(name)
-            } else {
-                self.sees_formation(id)
-            }
-        };
-        names.iter().filter(|(id, name)| !is_visible(id, name)).map(|(id, _)| id.clone()).collect()
+        names.iter().filter(|(id, name)| !self.sees(id, name)).map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Whether the caller may know of a stack, be it a forma's or a formation.
+    pub(crate) fn sees(&self, id: &StackId, name: &str) -> bool {
+        if self.authoriser.services.conventions.shares_targets(id) {
+            self.sees_stack(name)
+        } else {
+            self.sees_formation(id)
+        }
     }
 
     /// Whether messages may name the resources of a formation.
@@ -93,26 +96,14 @@ impl AuthorisedCaller {
         if owners.iter().all(Vec::is_empty) || self.is_unlimited() {
             return Ok(());
         }
-        let names = self
-            .authoriser
-            .services
-            .conventions
-            .stack_names(&*self.authoriser.services.reader, &self.project)
-            .await?;
-        let hidden = self.hidden_among(&names);
+        let Services { conventions, reader, .. } = &*self.authoriser.services;
+        let hidden = self.hidden_among(&conventions.stack_names(&**reader, &self.project).await?);
         if hidden.is_empty() {
             return Ok(());
         }
         for owners in owners {
             for owner in owners {
-                if self
-                    .authoriser
-                    .services
-                    .reader
-                    .row(&owner.row)
-                    .await?
-                    .is_none_or(|row| hidden.contains(&row.stack))
-                {
+                if reader.row(&owner.row).await?.is_none_or(|row| hidden.contains(&row.stack)) {
                     HIDDEN_RESOURCE.clone_into(&mut owner.name);
                 }
             }

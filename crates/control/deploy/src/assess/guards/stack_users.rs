@@ -39,13 +39,7 @@ pub(super) async fn check(
         {
             entry.effect = ValueEffect::Removed;
         }
-        entry.user = entry.user.take().filter(|user| {
-            if conventions.shares_targets(&user.id) {
-                caller.sees_stack(&user.name)
-            } else {
-                caller.sees_formation(&user.id)
-            }
-        });
+        entry.user = entry.user.take().filter(|user| caller.sees(&user.id, &user.name));
     }
     users.sort();
     users.dedup();

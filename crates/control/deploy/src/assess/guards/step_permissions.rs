@@ -10,8 +10,8 @@ use crate::shared::request::decisions::Decisions;
 use formwork_access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, ErrorCode, Json, Label, NativeId, ProjectId, Row, RowId, RowRef,
-    Step, Subject, TypeName,
+    Action, Catalog as _, DeletionPolicy, ErrorCode, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
+    Subject, TypeName,
 };
 use formwork_iam::Context;
 use formwork_identity::Principal;
@@ -60,7 +60,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let PlanPermissions { denied, subjects, counts, .. } = plan_permissions(context).await?;
     if !denied.is_empty() && context.caller.is_for_change() {
-        let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
+        let meta = serde_json::json!({ "denied_actions": denied });
         context.caller.audit_denial(meta.clone()).await?;
         let mut error = ControlError::new(ErrorCode::Forbidden, denial_message(&denied));
         error.subjects = subjects;
@@ -344,17 +344,6 @@ fn adopting(step: &Step) -> Option<(u32, &NativeId)> {
         (RowRef::New(number), Action::Adopt { native_id }) => Some((*number, native_id)),
         _ => None,
     }
-}
-
-fn to_json(denied: &[DeniedAction]) -> Vec<Json> {
-    let each = |denied: &DeniedAction| {
-        serde_json::json!({
-            "logical_id": denied.logical_id,
-            "resource_type": denied.resource_type,
-            "action": denied.action,
-        })
-    };
-    denied.iter().map(each).collect()
 }
 
 fn denial_message(denied: &[DeniedAction]) -> String {
