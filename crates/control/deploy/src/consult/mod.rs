@@ -15,7 +15,7 @@ pub(crate) mod shown_reads;
 use crate::authorise::AuthorisedCaller;
 use crate::authorise::host::HostChecker;
 use crate::consult::limits::Unapplied;
-use crate::consult::refresh::{DeferredReads, NextStep};
+use crate::consult::refresh::DeferredReads;
 use crate::consult::shown_reads::{ShownReads, TargetRead};
 use crate::locate::Locator;
 use crate::sent_code::SentCode;
@@ -90,7 +90,7 @@ impl ProviderPlanner {
         let _stage = Stage::for_desired("consult", request.desired);
         loop {
             let Round { mut result, mut questions } = plan_with(request, &provider_plan_cache.opinions);
-            if let NextStep::Read(rows) = provider_plan_cache.after_round(request, &result, &mut questions) {
+            if let Some(rows) = provider_plan_cache.after_round(request, &result, &mut questions) {
                 return Ok(Consulted::NeedsReads(rows));
             }
             if questions.is_empty() {

@@ -4,7 +4,7 @@ use crate::sent_code::SentCode;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{CallView, is_module_call};
 use formwork_core_model::target_config::Config;
-use formwork_core_model::{Action, Desired, Expr, Plan, ProjectId, Row, StackId, Step, Stored};
+use formwork_core_model::{Action, Desired, Expr, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
 use formwork_engine::ImportQuestion;
 use formwork_identity::Principal;
 use formwork_planner::Question;
@@ -23,6 +23,13 @@ pub(crate) struct CodeUse<'a> {
 }
 
 impl<'a> CodeUse<'a> {
+    /// The use by a planned call, at a target with the settings `declared` if the plan changes them.
+    fn of_call(stack: &'a StackId, target: &'a str, call: &Planned, declared: Option<&Planned>) -> Self {
+        let call = CallView::new(call);
+        let checksum = call.checksum().map(str::to_owned);
+        Self { checksum, is_root: call.is_root(), stack, target, declared: declared.map(Config::planned) }
+    }
+
     /// The call of a root module with these properties, on a stored target.
     pub(crate) fn of_root(stack: &'a StackId, target: &'a str, properties: &Expr) -> Self {
         let checksum = CallView::new(properties).checksum().map(str::to_owned);
@@ -40,14 +47,7 @@ impl<'a> CodeUse<'a> {
             let target = step.target.name.as_str();
             let configures_it = |other: &&Step| other.configures_target() && other.label.as_str() == target;
             let declared = plan.steps.iter().find(configures_it).and_then(|other| other.after.as_ref());
-            let call = CallView::new(after);
-            uses.push(Self {
-                checksum: call.checksum().map(str::to_owned),
-                is_root: call.is_root(),
-                stack: &step.stack,
-                target,
-                declared: declared.map(Config::planned),
-            });
+            uses.push(Self::of_call(&step.stack, target, after, declared));
         }
         uses
     }
@@ -63,18 +63,9 @@ impl SentCode {
     ) -> Result<(), ControlError> {
         let mut uses = Vec::new();
         for question in questions.iter().filter(|question| is_module_call(&question.type_name)) {
-            let call = CallView::new(&question.properties.planned);
-            uses.push(CodeUse {
-                checksum: call.checksum().map(str::to_owned),
-                is_root: call.is_root(),
-                stack: &question.stack,
-                target: question.target.name.as_str(),
-                declared: question
-                    .target
-                    .declared
-                    .as_ref()
-                    .map(|declared| Config::planned(&declared.planned)),
-            });
+            let target = question.target.name.as_str();
+            let declared = question.target.declared.as_ref().map(|declared| &declared.planned);
+            uses.push(CodeUse::of_call(&question.stack, target, &question.properties.planned, declared));
         }
         self.check(sender, &desired.project, &uses).await
     }

@@ -10,7 +10,7 @@ use formwork_core_model::{
     TypeName, is_target_stack,
 };
 use formwork_services::error::ControlError;
-use formwork_store_core::{ObjectWrite, Original, Record};
+use formwork_store_core::{ObjectWrite, Record};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The operation that a plan becomes, with the ids of its new rows.
@@ -202,31 +202,7 @@ impl<'a> StackPlan<'a> {
     }
 }
 
-/// A stack's record after a plan, with the stored one that it replaces.
-struct RevisedLog {
-    original: Option<Original>,
-    log: ReadLog,
-}
-
 impl Starter {
-    /// The records that a plan changes.
-    async fn revised_logs(
-        &self,
-        prepared: &PreparedPlan,
-        beginning: Option<Beginning<'_>>,
-    ) -> Result<BTreeMap<StackId, RevisedLog>, ControlError> {
-        let mut revised = BTreeMap::new();
-        for part in StackPlan::all(self, prepared, beginning) {
-            let (stored, original) = ReadLog::for_stack(&*self.services.reader, part.stack).await?;
-            let mut log = stored.clone();
-            part.update(&mut log);
-            if log != stored {
-                revised.insert(part.stack.clone(), RevisedLog { original, log });
-            }
-        }
-        Ok(revised)
-    }
-
     /// The writes that record a plan's reads, each with its stack. `beginning` is its operation, unless it needs none.
     pub(super) async fn read_log_writes(
         &self,
@@ -239,7 +215,14 @@ impl Starter {
             return Ok(writes);
         }
         let project = Some(&prepared.plan.project);
-        for (stack, RevisedLog { original, log }) in self.revised_logs(prepared, beginning).await? {
+        for part in StackPlan::all(self, prepared, beginning) {
+            let (stored, original) = ReadLog::for_stack(&*self.services.reader, part.stack).await?;
+            let mut log = stored.clone();
+            part.update(&mut log);
+            if log == stored {
+                continue;
+            }
+            let stack = part.stack.clone();
             let id = record_id(&stack);
             if beginning.is_some() {
                 // Delete and insert: an update checks the version, which an apply without changes could raise at any

@@ -13,8 +13,6 @@ mod needs;
 pub mod needs_refresh;
 pub mod read_log;
 
-pub(crate) use needs::NextStep;
-
 use crate::consult::{ProviderPlanCache, ProviderPlanner};
 use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;

@@ -13,14 +13,6 @@ use formwork_core_model::{
 use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
 
-/// The work that follows a round of planning.
-pub(crate) enum NextStep {
-    /// Ask the questions that remain, if there are any.
-    Ask,
-    /// Stop trusting these rows, and read them.
-    Read(BTreeSet<RowId>),
-}
-
 impl ProviderPlanCache {
     /// Decides what follows a round, and removes the questions that must wait.
     ///
@@ -30,9 +22,9 @@ impl ProviderPlanCache {
         request: &PlanRequest<'_>,
         result: &Result<PlanOutput, Diagnostics>,
         questions: &mut Vec<Question>,
-    ) -> NextStep {
+    ) -> Option<BTreeSet<RowId>> {
         if self.opinions.trusted.is_empty() && request.skips.kept_drift().next().is_none() {
-            return NextStep::Ask;
+            return None;
         }
         let mut needs = NeededRows::new(request);
         // Until a data source has been read, all that uses it may look changed.
@@ -40,7 +32,7 @@ impl ProviderPlanCache {
             |question: &Question| request.catalog.kind_of(&question.type_name) == ResourceKind::DataSource;
         if questions.iter().any(is_lookup) {
             questions.retain(is_lookup);
-            return NextStep::Ask;
+            return None;
         }
         if let Ok(output) = result {
             needs.add_changed_targets(&output.plan);
@@ -63,7 +55,7 @@ impl ProviderPlanCache {
         }
         let wanted: BTreeSet<RowId> =
             needs.rows.into_iter().filter(|row| self.opinions.trusted.contains(*row)).cloned().collect();
-        if wanted.is_empty() { NextStep::Ask } else { NextStep::Read(wanted) }
+        (!wanted.is_empty()).then_some(wanted)
     }
 }
 

@@ -94,25 +94,21 @@ impl ChangeDetails {
         let skipped_hooks = step.hooks.as_ref().and_then(|hooks| hooks.warning.clone());
         Self {
             steps: vec![step.id],
-            shown_action: ShownAction::default(),
+
             new_target: (target.as_ref().is_some_and(|old| *old != step.target.name))
                 .then(|| step.target.name.clone()),
-            has_other_targets: false,
+
             target,
             properties: properties::changes(plan, step, object, observed),
             settings: settings(conventions, plan, step, row, label_of),
-            outputs: Vec::new(),
-            defaults: Vec::new(),
+
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(plan, step),
             warnings: inner::warning(plan, step).into_iter().chain(skipped_hooks).collect(),
             inner_changes: inner::changes(plan, step, row, observed),
-            overwrites_drift: false,
-            leaves_drift: false,
+
             is_conditional: matches!(step.when, Condition::RefChanged(_) | Condition::Lost),
-            depends_on: Vec::new(),
-            also_deletes: Vec::new(),
-            also_deletes_more: None,
+            ..Self::default()
         }
     }
 
