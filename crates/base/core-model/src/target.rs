@@ -101,21 +101,6 @@ impl Row {
     }
 }
 
-/// The way in which a step changes a target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TargetEffect {
-    /// The target is new.
-    Create,
-    /// It gets other properties, and keeps its resources.
-    Update,
-    /// A new target takes its name.
-    Replace,
-    /// It is deleted, for good or before its replacement.
-    Delete,
-    /// The step finishes an earlier change.
-    Settle,
-}
-
 impl Step {
     /// Whether its resource is a target.
     pub fn is_target(&self) -> bool {
@@ -127,35 +112,19 @@ impl Step {
         TargetView(self.after.as_ref())
     }
 
-    /// How it changes a target. `None` if its resource is not a target, or its action has no [effect](Action::has_effect).
-    pub fn target_effect(&self) -> Option<TargetEffect> {
-        if !self.is_target() {
-            return None;
-        }
-        match self.action {
-            Action::Create => Some(TargetEffect::Create),
-            Action::Update => Some(TargetEffect::Update),
-            Action::Replace => Some(TargetEffect::Replace),
-            Action::Delete { .. } => Some(TargetEffect::Delete),
-            Action::Cleanup { .. } | Action::Resolve => Some(TargetEffect::Settle),
-            Action::Forget
-            | Action::Adopt { .. }
-            | Action::Rename { .. }
-            | Action::Read
-            | Action::Record
-            | Action::NoOp
-            | Action::Edit { .. } => None,
-        }
+    /// Whether its resource is a target, and its action has an [effect](Action::has_effect).
+    pub fn changes_target(&self) -> bool {
+        self.is_target() && self.action.has_effect()
     }
 
     /// Whether it makes a new target, possibly in place of another.
     pub fn creates_target(&self) -> bool {
-        matches!(self.target_effect(), Some(TargetEffect::Create | TargetEffect::Replace))
+        self.is_target() && matches!(self.action, Action::Create | Action::Replace)
     }
 
     /// Whether it stores other properties under the name of an existing target.
     pub fn reconfigures_target(&self) -> bool {
-        matches!(self.target_effect(), Some(TargetEffect::Update | TargetEffect::Replace))
+        self.is_target() && matches!(self.action, Action::Update | Action::Replace)
     }
 
     /// Whether it stores the properties of a new or an existing target.
@@ -180,9 +149,10 @@ mod tests {
 
     #[test]
     fn only_an_effect_on_a_target_changes_it() {
-        assert_eq!(step(TARGET_TYPE, &Action::Update).target_effect(), Some(TargetEffect::Update));
-        assert_eq!(step(TARGET_TYPE, &Action::Record).target_effect(), None);
-        assert_eq!(step("A::B::C", &Action::Update).target_effect(), None);
+        assert!(step(TARGET_TYPE, &Action::Update).changes_target());
+        assert!(step(TARGET_TYPE, &Action::Update).reconfigures_target());
+        assert!(!step(TARGET_TYPE, &Action::Record).changes_target());
+        assert!(!step("A::B::C", &Action::Update).changes_target());
     }
 
     #[test]

@@ -5,9 +5,9 @@
 
 use crate::records::stacks::origin::Origin;
 use crate::records::stacks::{StackRecord, records_among};
-use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
-    Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step, is_target_stack,
+    Action, Catalog as _, Diagnostic, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
+    is_target_stack,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
@@ -68,12 +68,8 @@ impl Origin {
 fn affects_users(step: &Step) -> bool {
     let only_returns = matches!(&step.patch, Patch::Final(changes)
         if !changes.is_empty() && changes.iter().all(|change| Path::of([REAPED]).contains(&change.path)));
-    match step.target_effect() {
-        Some(TargetEffect::Update | TargetEffect::Replace | TargetEffect::Delete) => {
-            is_target_stack(&step.stack) && !only_returns
-        }
-        Some(TargetEffect::Create | TargetEffect::Settle) | None => false,
-    }
+    let is_changed = matches!(step.action, Action::Update | Action::Replace | Action::Delete { .. });
+    step.is_target() && is_changed && is_target_stack(&step.stack) && !only_returns
 }
 
 /// Reports that a step changes a target which `stack` uses: a warning with `--take-over`, otherwise an error.

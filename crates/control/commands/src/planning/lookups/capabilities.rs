@@ -6,7 +6,6 @@
 //! A source is a part of a forma that the client expands into resources.
 
 use super::{DataLookups, LookUp};
-use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, Step};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::stack_name;
@@ -47,9 +46,8 @@ pub(crate) fn check_no_loss_by_guess(forma: &Forma, plan: &Plan, rows: &[Row]) -
     for lookup in forma.lookups.iter().filter(|lookup| lookup.values.get(Lookup::GUESSING_SOURCES).is_some())
     {
         let target = lookup.target.as_deref().unwrap_or_default();
-        let is_replaced = |step: &Step| {
-            step.target_effect() == Some(TargetEffect::Replace) && step.label.as_str() == target
-        };
+        let is_replaced =
+            |step: &Step| step.is_target() && step.action == Action::Replace && step.label.as_str() == target;
         // Replacing the target loses its objects in any case, so the guess is not the cause.
         if plan.steps.iter().any(is_replaced) {
             continue;

@@ -515,7 +515,7 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
 
 /// The targets that a plan creates, changes or deletes.
 pub(super) fn changed_targets(plan: &Plan) -> BTreeSet<&str> {
-    let targets = plan.steps.iter().filter(|step| step.target_effect().is_some());
+    let targets = plan.steps.iter().filter(|step| step.changes_target());
     targets.map(|step| step.label.as_str()).collect()
 }
 
