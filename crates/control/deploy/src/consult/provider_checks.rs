@@ -14,14 +14,13 @@ use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequ
 use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// The maximum number of resources that are validated at once.
-pub(crate) const PARALLEL: usize = 8;
+const PARALLEL: usize = 8;
 /// The maximum displayed length of a handler's message, in characters.
 const MAX_MESSAGE_CHARS: usize = 2048;
 
@@ -50,9 +49,8 @@ impl ProviderPlanner {
         resources: impl Iterator<Item = &'r ResourceDesired> + Send,
     ) -> Result<Diagnostics, ControlError> {
         let asked: Vec<_> = resources.filter_map(|resource| self.with_validator(resource)).collect();
-        let mut all = Diagnostics::default();
         if asked.is_empty() {
-            return Ok(all);
+            return Ok(Diagnostics::default());
         }
         let _stage = Stage::for_desired("validate", desired);
         let _phase = progress::enter(Phase::Asking);
@@ -69,12 +67,7 @@ impl ProviderPlanner {
             }));
         }
         // Report in declaration order, whichever handler responds first.
-        let mut answers = stream::iter(answers).buffered(PARALLEL);
-        while let Some(found) = answers.next().await {
-            all.extend(found?);
-        }
-        all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
-        Ok(all)
+        gather(answers, desired).await
     }
 
     /// Pairs a resource with the plugin that validates it; `None` if its type has no validator.
@@ -123,8 +116,21 @@ async fn validate(
 }
 
 /// The pending diagnostics of one batch.
-type PendingDiagnostics<'a> =
-    Pin<Box<dyn Future<Output = Result<Vec<Diagnostic>, ControlError>> + Send + 'a>>;
+pub(super) type PendingDiagnostics<'a> = BoxFuture<'a, Result<Vec<Diagnostic>, ControlError>>;
+
+/// Awaits the answers, several at a time, and locates their diagnostics in the source. They keep their order.
+pub(super) async fn gather(
+    answers: Vec<PendingDiagnostics<'_>>,
+    desired: &Desired,
+) -> Result<Diagnostics, ControlError> {
+    let mut answers = stream::iter(answers).buffered(PARALLEL);
+    let mut all = Diagnostics::default();
+    while let Some(found) = answers.next().await {
+        all.extend(found?);
+    }
+    all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
+    Ok(all)
+}
 
 /// The context for converting the response to a `validate` call into diagnostics.
 struct Validation<'r> {

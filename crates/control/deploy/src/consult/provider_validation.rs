@@ -1,6 +1,6 @@
 //! Has Terraform providers validate declarations. They are started for that, but get no target and read nothing.
 
-use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
+use super::provider_checks::{PendingDiagnostics, display_message, failed, gather, secrets_of};
 use crate::consult::ProviderPlanner;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
@@ -10,8 +10,7 @@ use formwork_core_model::{
 use formwork_identity::Principal;
 use formwork_plugin::{PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_services::error::ControlError;
-use futures_util::future::BoxFuture;
-use futures_util::stream::{self, StreamExt as _};
+
 use std::convert::Infallible;
 
 impl ProviderPlanner {
@@ -36,17 +35,11 @@ impl ProviderPlanner {
             self.host.check_host_to_validate(principal, resource, plugin.namespace()).await?;
         }
         let slot = self.handler_limits.enter(&principal.owner)?;
-        let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();
+        let mut answers: Vec<PendingDiagnostics<'_>> = Vec::new();
         for (resource, plugin) in asked {
             answers.push(Box::pin(slot.call(self.validate_with_provider(&**plugin, resource))));
         }
-        let mut answers = stream::iter(answers).buffered(PARALLEL);
-        let mut all = Diagnostics::default();
-        while let Some(found) = answers.next().await {
-            all.extend(found?);
-        }
-        all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
-        Ok(all)
+        gather(answers, desired).await
     }
 
     /// Asks a provider to validate one resource, or a target's configuration, and returns its problems as diagnostics.
