@@ -331,7 +331,9 @@ impl AuthorisedCaller {
     /// Audits the secrets of other stacks that planning may send to a provider.
     pub async fn audit_secrets(&self) -> Result<(), ControlError> {
         if self.may_connect() {
-            self.audit_lookup().await?;
+            for record in self.secret_records() {
+                self.authoriser.store.audit(record).await?;
+            }
         }
         Ok(())
     }

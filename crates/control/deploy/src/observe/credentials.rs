@@ -54,6 +54,7 @@ impl Observer {
                 NewEndpoint::Stored(_) | NewEndpoint::Unknown => None,
             };
             // The declared credentials are used only if the stored ones fail, and the new ones find an object there.
+            // An object that is gone is no failure, since the credentials worked.
             if let Some(secrets) = secrets
                 && caller.would_allow(Effect::ChangeTarget(name.to_owned())).await?
                 && caller.would_allow(Effect::MoveSecrets(name.to_owned())).await?

@@ -182,6 +182,7 @@ impl<'a> StackPlan<'a> {
             }
             let is_unnoticed = match step.action {
                 Action::Create | Action::Update | Action::Replace => {
+                    // The next plan finds an edit of the properties without a read.
                     let object = self.rows.get(id).and_then(|row| row.current.as_ref());
                     object.is_some_and(|object| step.declares_as_sent(object) != Some(false))
                 }

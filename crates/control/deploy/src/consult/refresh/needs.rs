@@ -14,7 +14,7 @@ use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
 
 impl ProviderPlanCache {
-    /// Decides what follows a round, and removes the questions that must wait.
+    /// The rows to stop trusting and read after a round, if any. Removes the questions that must wait.
     ///
     /// No provider is asked about an object that is yet to be read: the answer would be kept for the later rounds.
     pub(crate) fn after_round(
