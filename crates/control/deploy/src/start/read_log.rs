@@ -216,7 +216,9 @@ impl Starter {
             return Ok(writes);
         }
         let project = Some(&prepared.plan.project);
-        for part in StackPlan::all(self, prepared, beginning) {
+        let mut parts = StackPlan::all(self, prepared, beginning);
+        parts.sort_by_key(|part| part.stack);
+        for part in parts {
             let (stored, original) = ReadLog::for_stack(&*self.services.reader, part.stack).await?;
             let mut log = stored.clone();
             part.update(&mut log);
