@@ -8,7 +8,6 @@
 //! - A *stack* is a set of resources that is applied and locked together.
 
 use crate::planning::FormaPlanner;
-use crate::planning::generators::RotationFinder;
 use crate::planning::lookups::DataLookups;
 use crate::start::AppliedForma;
 use async_trait::async_trait;
@@ -42,7 +41,6 @@ pub trait RestoreOnFailure: Send + Sync {
 pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
-    pub(crate) rotations: RotationFinder,
     pub(crate) lookups: DataLookups,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) restorer: Arc<dyn RestoreOnFailure>,
@@ -60,7 +58,6 @@ impl Formae {
         Self {
             services: services.clone(),
             authoriser: authoriser.clone(),
-            rotations: RotationFinder::new(services, planner),
             lookups: DataLookups::new(services, planner, pipeline),
             restorer,
             planner: planner.clone(),

@@ -1,8 +1,8 @@
 //! Imports in a forma: an apply that only adopts the objects of a Terraform state, the objects that `importId` names,
 //! and each `importId` whose object has already been imported.
 
-use super::patch::PatchCompleter;
-use crate::planning::{FormaPlanInput, FormaPlanner};
+use super::phases::ApplyPlanner;
+use crate::planning::FormaPlanInput;
 use formwork_core_model::group::is_module_call;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, ExprLeaf, InstanceKey, Json, Label, Mode, NativeId, Object,
@@ -11,7 +11,6 @@ use formwork_core_model::{
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::import_calls::{Instance, Instances};
-use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::provisional_rows::{provisional_row, provisional_target_row};
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::extract::TerraformInstance;
@@ -20,32 +19,9 @@ use formwork_planner::{Import, Imports, Move, SecretIndex};
 use formwork_plugin::ImportSource;
 use formwork_secret::Redactor;
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-/// Finds and reads the existing objects that an apply imports.
-pub(crate) struct Adopter {
-    pub(crate) services: Arc<Services>,
-    pub(crate) planner: Arc<FormaPlanner>,
-    pub(crate) pipeline: Arc<Pipeline>,
-    pub(super) patches: PatchCompleter,
-}
-
-impl Adopter {
-    pub(crate) fn new(
-        services: &Arc<Services>,
-        planner: &Arc<FormaPlanner>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
-        Self {
-            services: services.clone(),
-            planner: planner.clone(),
-            pipeline: pipeline.clone(),
-            patches: PatchCompleter::new(services, planner),
-        }
-    }
-
+impl ApplyPlanner {
     /// Drops an `importId` if its resource already manages that object, or manages another and that object is gone.
     /// The id can therefore stay in the source, as `extract` writes it, when the object is replaced or created again.
     ///

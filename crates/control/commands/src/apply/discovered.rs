@@ -1,6 +1,6 @@
 //! Imports an object that discovery has found, in place of the create that a forma asks for.
 
-use super::adoption::Adopter;
+use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
 use crate::records::unmanaged::{discovered_id, has_discoveries};
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
@@ -12,7 +12,7 @@ use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
-impl Adopter {
+impl ApplyPlanner {
     /// Plans, and adopts discovered objects instead of creating them. A failed plan is retried too, since some
     /// declarations, such as one that keeps a secret, are valid only for an existing object.
     ///
@@ -29,7 +29,7 @@ impl Adopter {
         if !self.adopt_discovered(caller, input, &created).await? {
             return first;
         }
-        self.patches.complete_patch(defaults, input).await?;
+        self.complete_patch(defaults, input).await?;
         self.planner.consulted_plan(caller, input).await
     }
 

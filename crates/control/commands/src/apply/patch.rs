@@ -2,7 +2,8 @@
 //! therefore filled in from the live state, so that nothing is removed.
 
 use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
-use crate::planning::{FormaPlanInput, FormaPlanner};
+use super::phases::ApplyPlanner;
+use crate::planning::FormaPlanInput;
 use crate::records::from_rows::{Rows, expression, lifecycle_of, properties_of};
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
@@ -13,22 +14,11 @@ use formwork_deploy::observe::drift::{without_ignored_changes, without_shared_va
 use formwork_forma_model::{Annotations, ClassDefaults, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows, without_defaults};
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Fills in the properties that a patch omits.
-pub(crate) struct PatchCompleter {
-    services: Arc<Services>,
-    planner: Arc<FormaPlanner>,
-}
-
-impl PatchCompleter {
-    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
-        Self { services: services.clone(), planner: planner.clone() }
-    }
-
+impl ApplyPlanner {
     /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
     pub(crate) async fn read_partly_declared(
         &self,

@@ -1,8 +1,6 @@
 //! The phases that turn a forma into a plan which the guards can assess. Each takes the result of the one before.
 
-use super::adoption::Adopter;
 use super::emptying::{add_emptied, emptied_stacks, left_by_apply};
-use super::patch::PatchCompleter;
 use super::stack_alias::{self, StackRename, add_renames, follow_renames, stack_renames};
 use super::{ApplyForma, adoption, create_options, delete_first, kept_patches, moves, patch_marks, resets};
 use crate::formae::Formae;
@@ -10,14 +8,12 @@ use crate::planning::api_versions::check_api_versions;
 use crate::planning::checks::CommandChecks;
 use crate::planning::common::admit_declarations;
 use crate::planning::desired_state::{OpenPlan, PlannedState};
-use crate::planning::generators::RotationFinder;
 use crate::planning::generators::due::RotationChoice;
 use crate::planning::kept_reads::KeptReads;
 use crate::planning::lookups::{self, OutputForecast, PlannedOutputs};
 use crate::planning::options::{Dependents, PlanOptions};
 use crate::planning::stored_credentials::with_stored_credentials;
 use crate::planning::targets::{TargetReplacements, mark, still_replaced, target_replacements};
-use crate::planning::terraform::stored_variables::StoredVariables;
 use crate::planning::validate::{self, check_valid};
 use crate::planning::{FormaPlanInput, FormaPlanner, forced, object_requests, secret_settings, selection};
 use crate::records::effects::{PolicyEdits, cover_policies};
@@ -111,9 +107,6 @@ pub(crate) struct ApplyPlanner {
     pub(crate) services: Arc<Services>,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) pipeline: Arc<Pipeline>,
-    patches: PatchCompleter,
-    adopter: Adopter,
-    rotations: RotationFinder,
     kept_reads: Arc<KeptReads>,
 }
 
@@ -124,9 +117,6 @@ impl ApplyPlanner {
             services: services.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
-            patches: PatchCompleter::new(services, planner),
-            adopter: Adopter::new(services, planner, pipeline),
-            rotations: RotationFinder::new(services, planner),
             kept_reads: Arc::default(),
         }
     }
@@ -164,16 +154,13 @@ impl ApplyPlanner {
         let Completed { input, mut findings } =
             Box::pin(self.complete(caller, &selected, loaded, rotations)).await?;
         let (open, first) = Box::pin(self.first_plan(caller, &selected, input, &mut findings)).await?;
-        self.forecast(&request.forma, &first, &open.input.rows).of_all_stacks().await
-    }
-
-    fn forecast<'a>(
-        &'a self,
-        forma: &'a Forma,
-        planned: &'a PlanOutput,
-        rows: &'a [Row],
-    ) -> OutputForecast<'a> {
-        OutputForecast { forma, planned, rows, reader: &*self.services.reader, key: &self.services.key }
+        let forecast = OutputForecast {
+            forma: &request.forma,
+            planned: &first,
+            rows: &open.input.rows,
+            services: &self.services,
+        };
+        forecast.of_all_stacks().await
     }
 
     /// Narrows the request to what its flags select. Also returns the rows of the project's targets.
@@ -284,31 +271,25 @@ impl ApplyPlanner {
         super::safeguards::extend_gained(request, stacks, &mut input)?;
         warnings.extend(super::safeguards::inherit(request, stacks, &mut input));
         warnings.extend(
-            Box::pin(StoredVariables::from_pipeline(&self.pipeline).complete(
-                caller,
-                &whole.forma,
-                whole.mode,
-                &mut input,
-            ))
-            .await?,
+            Box::pin(self.planner.complete_variables(caller, &whole.forma, whole.mode, &mut input)).await?,
         );
         if request.mode == Mode::Patch {
-            self.patches.read_partly_declared(caller, &whole.forma.defaults, &mut input).await?;
-            warnings.extend(self.patches.complete_patch(&whole.forma.defaults, &mut input).await?);
+            self.read_partly_declared(caller, &whole.forma.defaults, &mut input).await?;
+            warnings.extend(self.complete_patch(&whole.forma.defaults, &mut input).await?);
             self.planner.load(caller, &mut input).await?;
         }
         create_options::drop_spent(&self.services.catalog, &mut input);
         if instances.is_empty() {
-            self.adopter.drop_spent_imports(caller, &mut input).await?;
+            self.drop_spent_imports(caller, &mut input).await?;
         }
         // A patch that adopts an object takes its omitted properties from that object.
-        if self.adopter.read_imports(caller, &mut input, instances).await? {
-            self.patches.complete_patch(&whole.forma.defaults, &mut input).await?;
+        if self.read_imports(caller, &mut input, instances).await? {
+            self.complete_patch(&whole.forma.defaults, &mut input).await?;
         }
         // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
         if is_whole && instances.is_empty() {
-            Box::pin(self.rotations.add_chosen_rotations(caller, &mut input, rotations)).await?;
+            Box::pin(self.planner.add_chosen_rotations(caller, &mut input, rotations)).await?;
         }
         Ok(Completed { input, findings })
     }
@@ -349,9 +330,14 @@ impl ApplyPlanner {
         let Completed { input, mut findings } = completed;
         let (open, first) = Box::pin(self.first_plan(caller, selected, input, &mut findings)).await?;
         let mut state = self.planner.finish_plan(caller, open, first).await?;
-        self.forecast(&whole.forma, &state.output, &state.input.rows).check_lookups_agree().await?;
-
         let input = &state.input;
+        let forecast = OutputForecast {
+            forma: &whole.forma,
+            planned: &state.output,
+            rows: &input.rows,
+            services: &self.services,
+        };
+        forecast.check_lookups_agree().await?;
         let plan = &mut state.output.plan;
         if !findings.instances.is_empty() {
             adoption::check_no_writes(plan)?;
@@ -521,7 +507,7 @@ impl ApplyPlanner {
         forma: &Forma,
         replacements: &TargetReplacements,
     ) -> Result<PlanOutput, ControlError> {
-        let output = self.adopter.plan_adopting_found(caller, &forma.defaults, input).await?;
+        let output = self.plan_adopting_found(caller, &forma.defaults, input).await?;
         self.planner
             .check_replacements_portable(caller, forma, replacements, &output.plan, &input.rows)
             .await?;

@@ -45,7 +45,6 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::query::{DESTROYABLE, Query, SearchableRow};
 use formwork_services::services::{Services, loaded};
-use formwork_services::types::catalog::TypeCatalog;
 use futures_util::future::try_join;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -338,7 +337,6 @@ struct DestroyChecks<'a> {
     warnings: Vec<Diagnostic>,
     /// The rows that an earlier undo has marked, and that the request does not select by their labels.
     marked: BTreeSet<RowId>,
-    catalog: &'a TypeCatalog,
 }
 
 #[async_trait]
@@ -377,7 +375,7 @@ impl FrontEndChecks for DestroyChecks<'_> {
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        if let Some((step, reason)) = unusable_types(self.catalog, context.plan).first() {
+        if let Some((step, reason)) = unusable_types(&self.services.catalog, context.plan).first() {
             let message = format!(
                 "Cannot delete `{}`: {reason}. Nothing was destroyed. To keep its object, remove it with `formwork state rm LABEL`.",
                 step.label
@@ -385,7 +383,7 @@ impl FrontEndChecks for DestroyChecks<'_> {
             assessment.refuse(RefusalKind::Blocked, ControlError::validation(message));
         }
         if let Some(error) =
-            unconfirmed_deletes(context.prepared, &self.marked, self.catalog, Confirmation::Query)
+            unconfirmed_deletes(context.prepared, &self.marked, &self.services.catalog, Confirmation::Query)
         {
             assessment.refuse(RefusalKind::Rejected, error);
         }
@@ -538,13 +536,7 @@ impl Formae {
                 marked.remove(&row.id);
             }
         }
-        let checks = DestroyChecks {
-            what: &request.what,
-            warnings,
-            marked,
-            catalog: &self.services.catalog,
-            services: &self.services,
-        };
+        let checks = DestroyChecks { what: &request.what, warnings, marked, services: &self.services };
         Ok((authorised, prepared, checks))
     }
 

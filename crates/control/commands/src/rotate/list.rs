@@ -109,7 +109,7 @@ impl Formae {
         generator: Row,
         listed: &mut ListedGenerator,
     ) -> Result<(), ControlError> {
-        let behind = match Box::pin(self.rotations.rows_behind(caller, project, &generator)).await {
+        let behind = match Box::pin(self.planner.rows_behind(caller, project, &generator)).await {
             // The rotation's plan fails for the same reason, which makes it an obstacle.
             Err(error) if !error.diagnostics.is_empty() => BTreeSet::new(),
             behind => behind?,

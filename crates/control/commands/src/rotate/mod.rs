@@ -122,7 +122,7 @@ impl Formae {
                 &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
             let label = generator.label.clone();
             let mut input = self.input_of(caller, project, generator).await?;
-            self.rotations.add_due_rotations(caller, &mut input).await?;
+            self.planner.add_due_rotations(caller, &mut input).await?;
             if !input.rotations.behind.is_empty() {
                 let behind = input.rotations.behind.clone();
                 let behind = with_users(&self.services, project, behind).await?;
@@ -205,7 +205,7 @@ impl Formae {
             self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
         self.planner.load(caller, &mut input).await?;
         if request.is_scheduled {
-            self.rotations.add_due_rotations(caller, &mut input).await?;
+            self.planner.add_due_rotations(caller, &mut input).await?;
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }

@@ -26,7 +26,7 @@ pub fn unfinished_rotations<'a>(
             if !was_rotated(generator) {
                 continue;
             }
-            let behind = match Box::pin(formae.rotations.rows_behind(caller, project, generator)).await {
+            let behind = match Box::pin(formae.planner.rows_behind(caller, project, generator)).await {
                 // Its users cannot be planned from the state, which `inventory generators` lists as an obstacle.
                 Err(error) if !error.diagnostics.is_empty() => continue,
                 behind => behind?,

@@ -10,22 +10,10 @@ use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_planner::matched_rows;
 use formwork_services::error::ControlError;
-use formwork_services::services::Services;
 use formwork_services::types::generator_type::{due_at, in_words};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-/// Finds the work that the schedules of generators ask for.
-pub(crate) struct RotationFinder {
-    pub(crate) services: Arc<Services>,
-    pub(crate) planner: Arc<FormaPlanner>,
-}
-
-impl RotationFinder {
-    pub(crate) fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>) -> Self {
-        Self { services: services.clone(), planner: planner.clone() }
-    }
-
+impl FormaPlanner {
     /// Finishes the earlier rotations of the desired generators, and begins those that are due.
     pub(crate) async fn add_due_rotations(
         &self,
@@ -65,7 +53,7 @@ impl RotationFinder {
     ) -> Result<bool, ControlError> {
         let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
         let mut updated = with_users(&self.services, &input.desired.project, behind.clone()).await?;
-        for position in matched_rows(&input.request(&self.planner)).into_iter().flatten() {
+        for position in matched_rows(&input.request(self)).into_iter().flatten() {
             updated.remove(&input.rows[position].id);
         }
         Ok(updated.is_empty())
@@ -83,7 +71,7 @@ impl RotationFinder {
         if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
             return Ok(pending);
         }
-        let mut matched = matched_rows(&input.request(&self.planner)).into_iter();
+        let mut matched = matched_rows(&input.request(self)).into_iter();
         for stack in &input.desired.stacks {
             for (resource, position) in stack.resources.iter().zip(matched.by_ref()) {
                 let Some(row) = position.map(|position| &input.rows[position]) else { continue };
@@ -123,7 +111,7 @@ impl RotationFinder {
         if !input.rows.iter().any(|row| is_generator(&row.type_name)) {
             return Ok(pending);
         }
-        let matched = matched_rows(&input.request(&self.planner)).into_iter().flatten();
+        let matched = matched_rows(&input.request(self)).into_iter().flatten();
         let declared: Vec<&Row> = matched.map(|position| &input.rows[position]).collect();
         let ids: BTreeSet<&RowId> = declared.iter().map(|row| &row.id).collect();
         for generator in

@@ -18,7 +18,6 @@ pub(crate) mod texts;
 pub(crate) mod untracked;
 mod versions;
 
-pub(crate) use due::RotationFinder;
 pub(crate) use readers::check_readers_follow;
 pub(crate) use replacements::lost_objects;
 pub(crate) use secret_consumers::new_secret_consumers;

@@ -3,7 +3,7 @@
 //! They are the generator's secret consumers. One is behind if it has an older value.
 
 use super::readers::{has_earlier_value, readers_of, waiting_groups};
-use super::{RotationFinder, key_of_resource, key_of_row, referent};
+use super::{key_of_resource, key_of_row, referent};
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
@@ -58,7 +58,7 @@ pub(crate) async fn new_secret_consumers(
     Ok(secret_consumers.into_values().collect())
 }
 
-impl RotationFinder {
+impl FormaPlanner {
     /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
     pub(crate) async fn rows_behind(
         &self,
@@ -75,15 +75,14 @@ impl RotationFinder {
         // Plan the users as they are stored, without reading or asking any provider.
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
-        self.planner
-            .add_following(caller, &mut input, users.values().cloned().collect(), OnFailure::Continue)
+        self.add_following(caller, &mut input, users.values().cloned().collect(), OnFailure::Continue)
             .await?;
-        let (rows, known) = self.planner.stored_rows(&input).await?;
+        let (rows, known) = self.stored_rows(&input).await?;
         input.rows = rows;
         input.known = known;
-        self.planner.prepare_generated(&mut input).await?;
+        self.prepare_generated(&mut input).await?;
         let opinions = Opinions { trusted: users.keys().cloned().collect(), ..Opinions::default() };
-        let round = plan_with(&input.request(&self.planner), &opinions);
+        let round = plan_with(&input.request(self), &opinions);
 
         // A provider that plans is asked exactly if its declaration differs from what it was sent.
         let mut planned: BTreeMap<&RowId, &Planned> = BTreeMap::new();
@@ -101,7 +100,7 @@ impl RotationFinder {
         let mut behind = BTreeSet::new();
         for row in users.values().filter(|row| self.services.catalog.abilities_of(&row.type_name).data_source)
         {
-            if has_earlier_value(&self.planner, row, &generator.id).await? {
+            if has_earlier_value(self, row, &generator.id).await? {
                 behind.insert(row.id.clone());
             }
         }

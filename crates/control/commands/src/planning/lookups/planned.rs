@@ -11,13 +11,13 @@ use crate::records::stacks::outputs::{
 use crate::records::stacks::secret_outputs::is_storable;
 use crate::records::stacks::stack_labels;
 use formwork_core_model::{
-    Action, Expr, InstanceKey, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
+    Action, Expr, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
 };
 use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::{Forma, LookupKind, stack_id};
 use formwork_planner::{PlanOutput, WatchedValue};
 use formwork_services::error::ControlError;
-use formwork_store_core::Reader;
+use formwork_services::services::Services;
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,8 +56,7 @@ pub(crate) struct OutputForecast<'a> {
     pub(crate) planned: &'a PlanOutput,
     /// The rows that the plan was made from.
     pub(crate) rows: &'a [Row],
-    pub(crate) reader: &'a dyn Reader,
-    pub(crate) key: &'a InstanceKey,
+    pub(crate) services: &'a Services,
 }
 
 impl OutputForecast<'_> {
@@ -126,14 +125,14 @@ impl OutputForecast<'_> {
         }
         let plan = &self.planned.plan;
         let id = stack_id(&plan.project, label);
-        if self.reader.object(id.as_str()).await?.is_none() {
+        if self.services.reader.object(id.as_str()).await?.is_none() {
             return Ok(plan.steps.iter().all(|step| step.stack != id));
         }
         let is_removed = |row: &Row| {
             let mut own = plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
             own.any(|step| matches!(step.action, Action::Delete { .. } | Action::Forget))
         };
-        let mut rows = self.reader.rows(&id).await?;
+        let mut rows = self.services.reader.rows(&id).await?;
         rows.retain(Row::is_live);
         Ok(!rows.is_empty() && rows.iter().all(is_removed))
     }
@@ -148,7 +147,7 @@ impl OutputForecast<'_> {
             all.extend(answer(stack, output.name, self.value(output.value, rows))?);
         }
         for output in secret.iter().filter(|output| is_storable(output.value)) {
-            all.extend(answer(stack, output.name, Some(withheld_output(self.key)))?);
+            all.extend(answer(stack, output.name, Some(withheld_output(&self.services.key)))?);
         }
         Ok(Json::Object(all))
     }
@@ -164,7 +163,7 @@ impl OutputForecast<'_> {
             let of_stack = if plan.stacks.iter().any(|stack| stack.id == id) {
                 self.rows.iter().filter(|row| row.stack == id).cloned().collect()
             } else {
-                self.reader.rows(&id).await?
+                self.services.reader.rows(&id).await?
             };
             rows.insert(key.name.to_string(), of_stack);
         }
@@ -176,7 +175,7 @@ impl OutputForecast<'_> {
         let all = references(declared);
         let becomes_secret = |reference: &Ref| self.foreseen(reference) == Some(&WatchedValue::Secret);
         if refers_to_secret(rows, declared) || all.iter().any(becomes_secret) {
-            return Some(withheld_output(self.key));
+            return Some(withheld_output(&self.services.key));
         }
         let operand = |reference: &Ref| {
             // A resource that stays as it is gives the value that a lookup gets today.

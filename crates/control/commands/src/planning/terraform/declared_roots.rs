@@ -1,6 +1,5 @@
 //! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
 
-use super::stored_variables::StoredVariables;
 use crate::planning::FormaPlanner;
 use crate::records::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_root};
@@ -34,14 +33,7 @@ impl FormaPlanner {
             catalog: &*self.services.catalog,
         };
         let desired = desired(forma, &request);
-        let warnings = Box::pin(StoredVariables::from_pipeline(&self.pipeline).check_omitted(
-            caller,
-            forma,
-            &desired,
-            rows,
-            |_| true,
-        ))
-        .await?;
+        let warnings = Box::pin(self.check_omitted(caller, forma, &desired, rows, |_| true)).await?;
         formwork_deploy::terraform::declare_roots(
             &self.pipeline.provider_planner,
             caller,

@@ -2,4 +2,4 @@
 
 pub(crate) mod declared_roots;
 pub(super) mod kept_objects;
-pub(crate) mod stored_variables;
+mod stored_variables;

@@ -9,14 +9,13 @@ mod keep;
 mod tests;
 mod values;
 
-use crate::planning::FormaPlanInput;
+use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
     StoredLeaf,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::terraform::is_root_of;
 use formwork_forma_model::{Forma, SensitiveVariable, stack_id};
 use formwork_services::error::ControlError;
@@ -24,19 +23,10 @@ use formwork_services::host::is_limited;
 use std::convert::Infallible;
 use values::Values;
 
-/// The variables that roots were last applied with.
-pub(crate) struct StoredVariables<'a> {
-    pipeline: &'a Pipeline,
-}
-
-impl<'a> StoredVariables<'a> {
-    pub(crate) fn from_pipeline(pipeline: &'a Pipeline) -> Self {
-        Self { pipeline }
-    }
-
+impl FormaPlanner {
     /// Decides which stored values the roots of an apply get, before a patch is completed. Returns a warning for each
     /// sensitive one among them.
-    pub(crate) async fn complete(
+    pub(crate) async fn complete_variables(
         &self,
         caller: &AuthorisedCaller,
         forma: &Forma,
