@@ -2,12 +2,13 @@
 
 use crate::formae::Formae;
 use crate::planning::api_versions::check_api_versions;
+use crate::planning::common::lower_forma;
 use crate::planning::validate::{check_no_repetition, check_valid};
 use formwork_access::authorise;
-use formwork_core_model::{ErrorCode, Mode, OnFailure, ProjectId, target_stack};
+use formwork_core_model::{ErrorCode, Mode, ProjectId, target_stack};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::terraform::validation::{RootValidation, validate_roots};
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::Forma;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::host::is_limited;
@@ -32,13 +33,7 @@ impl Formae {
             let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_no_repetition(forma)?;
             let targets = self.services.reader.rows(&target_stack(&project)).await?;
-            let request = DesireRequest {
-                project: &project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.services.catalog,
-            };
-            let desired = desired(forma, &request);
+            let desired = lower_forma(forma, &project, Mode::Reconcile, &self.services.catalog);
             caller.authorise_declared(&desired, &targets).await?;
             check_api_versions(&self.services, forma, &targets).await?;
             check_valid(&self.services, forma, &desired, &targets)?;
@@ -66,14 +61,9 @@ impl Formae {
                 let message = "Only an admin can validate a root on a server. Run `formwork validate`, which does that locally.";
                 return Err(ControlError::new(ErrorCode::Forbidden, message));
             }
-            let request = DesireRequest {
-                project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.services.catalog,
-            };
             self.planner.pin_versions(project, forma)?;
-            let result = validate_roots(&self.services, &desired(forma, &request)).await;
+            let desired = lower_forma(forma, project, Mode::Reconcile, &self.services.catalog);
+            let result = validate_roots(&self.services, &desired).await;
             if result.found.has_errors() {
                 Err(ControlError::invalid_template(&result.found))
             } else {

@@ -7,7 +7,7 @@ mod empty_stacks;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
-use crate::planning::common::unusable_types;
+use crate::planning::common::{lower_forma, unusable_types};
 use crate::planning::left_behind::{FormaRun, left_by_destroy, left_resources};
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
@@ -28,8 +28,8 @@ use dropped::AppliedRows;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_core_model::{
-    Diagnostic, ErrorCode, Expr, Json, Label, Mode, OnFailure, OperationKind, Path, ProjectId, Row, RowId,
-    SecretSlots, StackId, TARGET_STACK, TypeName, is_target_stack,
+    Diagnostic, ErrorCode, Expr, Json, Label, Mode, OperationKind, Path, ProjectId, Row, RowId, SecretSlots,
+    StackId, TARGET_STACK, TypeName, is_target_stack,
 };
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
@@ -39,7 +39,7 @@ use formwork_deploy::locate::places::Places;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_forma_model::{DesireRequest, Forma, Resource, desired, stack_id};
+use formwork_forma_model::{Forma, Resource, stack_id};
 use formwork_identity::{EnvironmentSelection, Principal};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
@@ -562,10 +562,7 @@ impl Formae {
         to_delete: &BTreeSet<RowId>,
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
-        let mode = Mode::Reconcile;
-        let on_failure = OnFailure::Continue;
-        let mut declared =
-            desired(forma, &DesireRequest { project, mode, on_failure, catalog: &*self.services.catalog });
+        let mut declared = lower_forma(forma, project, Mode::Reconcile, &self.services.catalog);
         declared.stacks.retain(|stack| is_target_stack(&stack.id));
         let stored = || all.iter().flat_map(|(_, rows)| rows);
         let mut rows: Vec<Row> = stored().filter(|row| is_target_stack(&row.stack)).cloned().collect();

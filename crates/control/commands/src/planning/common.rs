@@ -1,11 +1,12 @@
 //! The work that is the same in the phases of formae, templates and destroys.
 
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostics, InstanceKey, Observation, OperationKind, Plan, Row, RowId,
-    Step,
+    Action, Catalog as _, Desired, Diagnostics, InstanceKey, Mode, Observation, OnFailure, OperationKind,
+    Plan, ProjectId, Row, RowId, Step,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
+use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
@@ -70,4 +71,9 @@ pub(crate) fn unusable_types<'p>(catalog: &TypeCatalog, plan: &'p Plan) -> Vec<(
         None => Some(format!("its type `{name}` is not registered, or its plugin is not installed")),
     };
     deletes.filter_map(|step| Some((step, reason(&step.type_name)?))).collect()
+}
+
+/// The desired state of a forma, for a request that does not apply it.
+pub(crate) fn lower_forma(forma: &Forma, project: &ProjectId, mode: Mode, catalog: &TypeCatalog) -> Desired {
+    desired(forma, &DesireRequest { project, mode, on_failure: OnFailure::Continue, catalog })
 }

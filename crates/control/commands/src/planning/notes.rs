@@ -1,12 +1,11 @@
 //! Builds the notes that the history stores with a forma's plan: the source lines of properties, and the variables.
 
+use crate::planning::common::lower_forma;
 use formwork_core_model::group::CallView;
-use formwork_core_model::{
-    Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, ProjectId, Secret, Step, is_target_stack,
-};
+use formwork_core_model::{Expr, ExprLeaf, Json, Mode, Path, Plan, ProjectId, Secret, Step, is_target_stack};
 use formwork_deploy::shared::history::{Notes, shown_variables};
 use formwork_deploy::shared::steps::changes_state;
-use formwork_forma_model::{DesireRequest, Forma, Part, VariableView, desired, properties_path, stack_id};
+use formwork_forma_model::{Forma, Part, VariableView, properties_path, stack_id};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -92,7 +91,6 @@ pub(crate) fn variables(
     if named.is_empty() {
         return BTreeMap::new();
     }
-    let request = DesireRequest { project, mode: Mode::Patch, on_failure: OnFailure::Continue, catalog };
     // Secret settings of targets are plain values in the forma. Mark them, so that their variables are
     // masked.
     let mut settings = Vec::new();
@@ -110,5 +108,5 @@ pub(crate) fn variables(
         settings.push(Expr::Leaf(ExprLeaf::Secret(Secret::new("(ephemeral)".into()))));
     }
     let more: Vec<&Expr> = forma.all_outputs().map(|output| output.value).chain(&settings).collect();
-    shown_variables(named, &desired(forma, &request), catalog, &more)
+    shown_variables(named, &lower_forma(forma, project, Mode::Patch, catalog), catalog, &more)
 }

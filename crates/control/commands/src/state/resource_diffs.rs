@@ -2,10 +2,11 @@
 
 use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
+use crate::planning::common::lower_forma;
 use formwork_access::authorise;
 use formwork_core_model::{
-    Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
-    RowId, RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
+    Action, Certainty, DeletionPolicy, Json, Mode, Observation, Patch, Path, Plan, ProjectId, Row, RowId,
+    RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
 };
 use formwork_deploy::assess::overwrite::undeclared::add_edits;
 use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
@@ -14,7 +15,7 @@ use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::{last_synced, unabsorbed_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_deploy::prepare::consent::OverwriteConsent;
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::Forma;
 use formwork_identity::Principal;
 use formwork_planner::{Opinions, Question, Round, plan_with};
 use formwork_services::error::ControlError;
@@ -66,13 +67,8 @@ impl Formae {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
-            let request = DesireRequest {
-                project: &project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.services.catalog,
-            };
-            let mut input = FormaPlanInput::new(desired(forma, &request));
+            let desired = lower_forma(forma, &project, Mode::Reconcile, &self.services.catalog);
+            let mut input = FormaPlanInput::new(desired);
             let targets = self.services.reader.rows(&target_stack(&project)).await?;
             caller.authorise_declared(&input.desired, &targets).await?;
             crate::planning::secret_settings::seal(&mut input.desired, forma, &targets);

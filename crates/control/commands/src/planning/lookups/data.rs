@@ -2,6 +2,7 @@
 //! and secrets are resolved exactly as those of a declared one.
 
 use super::{LookUp, failed, too_early, values};
+use crate::planning::common::lower_forma;
 use crate::planning::targets::target_replacements;
 use crate::planning::validate::check_valid;
 use crate::planning::{FormaPlanInput, FormaPlanner};
@@ -10,15 +11,15 @@ use crate::records::stacks::outputs::references;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
-    Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
-    Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
+    Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, Path, ProjectId, Ref, RefTarget, Row, Stored,
+    StoredLeaf, Visibility, is_target_stack, target_stack,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::limits::Unapplied;
 use formwork_deploy::observe::lookups::LookupPlace;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::targets::replacement::changed_keys;
-use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
+use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
@@ -72,13 +73,7 @@ impl DataLookups {
         // The cause may quote a credential.
         let forma = wire::from_json(document, project)
             .map_err(|_| ControlError::validation("`target` or `arguments` is not as in a forma in JSON."))?;
-        let how = DesireRequest {
-            project,
-            mode: Mode::Reconcile,
-            on_failure: OnFailure::Continue,
-            catalog: &*self.services.catalog,
-        };
-        let desired = desired(&forma, &how);
+        let desired = lower_forma(&forma, project, Mode::Reconcile, &self.services.catalog);
         let mut all = Vec::new();
         // The references whose values can change the answer.
         let mut decisive = Vec::new();

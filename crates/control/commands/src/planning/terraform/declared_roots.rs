@@ -1,11 +1,12 @@
 //! The root modules of a forma, for the commands that do not plan it, and the warning about their ephemeral variables.
 
 use crate::planning::FormaPlanner;
+use crate::planning::common::lower_forma;
 use crate::records::stacks::NamedStack;
 use formwork_core_model::group::{CallView, is_root};
-use formwork_core_model::{Diagnostic, ErrorCode, Mode, OnFailure, Path, ProjectId, Row, RowId};
+use formwork_core_model::{Diagnostic, ErrorCode, Mode, Path, ProjectId, Row, RowId};
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::Forma;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
 
@@ -26,13 +27,7 @@ impl FormaPlanner {
         if !forma.resources.iter().any(|resource| is_root(&resource.type_name, &resource.properties)) {
             return Ok(Vec::new());
         }
-        let request = DesireRequest {
-            project,
-            mode: Mode::Patch,
-            on_failure: OnFailure::Continue,
-            catalog: &*self.services.catalog,
-        };
-        let desired = desired(forma, &request);
+        let desired = lower_forma(forma, project, Mode::Patch, &self.services.catalog);
         let warnings = Box::pin(self.check_omitted(caller, forma, &desired, rows, |_| true)).await?;
         formwork_deploy::terraform::declare_roots(
             &self.pipeline.provider_planner,
