@@ -2,6 +2,7 @@
 
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
+use crate::planning::common::keyed_resources;
 use crate::records::unmanaged::{discovered_id, has_discoveries};
 use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -94,16 +95,9 @@ fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
 fn without_rows(input: &FormaPlanInput) -> BTreeSet<(StackId, TypeName, Label)> {
     let taken: BTreeSet<_> =
         input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
-    let is_new = |resource: &&ResourceDesired| {
+    let is_new = |resource: &ResourceDesired| {
         let mut names = std::iter::once(&resource.label).chain(&resource.alias);
         resource.import.is_none() && !names.any(|name| taken.contains(&(&resource.type_name, name)))
     };
-    let new = input.desired.stacks.iter().flat_map(|stack| {
-        stack
-            .resources
-            .iter()
-            .filter(is_new)
-            .map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
-    });
-    new.collect()
+    keyed_resources(&input.desired).filter(|(_, resource)| is_new(resource)).map(|(key, _)| key).collect()
 }

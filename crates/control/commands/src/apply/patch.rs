@@ -1,6 +1,7 @@
 //! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
 //! therefore filled in from the live state, so that nothing is removed.
 
+use super::adoption::by_name;
 use super::patch_references::{Referents, is_required, lost_references, restore_repeated};
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
@@ -11,7 +12,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::{without_ignored_changes, without_shared_values};
-use formwork_forma_model::{Annotations, ClassDefaults, stack_id};
+use formwork_forma_model::{Annotations, ClassDefaults};
 use formwork_planner::{IgnoredChanges, Import, ImportKey, appeared, matched_rows, without_defaults};
 use formwork_services::error::ControlError;
 use indexmap::IndexMap;
@@ -55,18 +56,12 @@ impl ApplyPlanner {
         let mut known = Rows::new();
         let mut warnings = Vec::new();
         // The row of each resource, also under the label and stack that it moves to.
-        let mut own = BTreeMap::new();
         // Once imports have been read, only the resources that adopt an object are completed.
-        if imports.is_empty() {
-            for row in rows.iter().filter(|row| row.current.is_some()) {
-                own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
-            }
-            for moved in &relocations.moves {
-                let stack = stack_id(&desired.project, &moved.stack.name);
-                let row = rows.iter().find(|row| row.id == moved.row && row.current.is_some());
-                own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
-            }
-        }
+        let own = if imports.is_empty() {
+            by_name(&desired.project, rows, &relocations.moves)
+        } else {
+            BTreeMap::new()
+        };
         let patched: BTreeSet<_> = desired
             .stacks
             .iter()
@@ -79,7 +74,7 @@ impl ApplyPlanner {
                 let row = match ImportKey::from_resource(resource).and_then(|key| imports.get(&key)) {
                     Some(Import::Free(row)) => Some(&**row),
                     _ => (std::iter::once(&resource.label).chain(&resource.alias)).find_map(|label| {
-                        own.get(&(stack.id.clone(), type_name.clone(), label.clone())).copied()
+                        own.get(&(stack.id.clone(), type_name.clone(), label.clone())).map(|(row, _)| *row)
                     }),
                 };
                 let Some(row) = row else { continue };

@@ -2,10 +2,11 @@
 
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostics, InstanceKey, Mode, Observation, OnFailure, OperationKind,
-    Plan, ProjectId, Row, RowId, Step,
+    Plan, ProjectId, ResourceDesired, Row, RowId, StackId, Step,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
@@ -76,4 +77,15 @@ pub(crate) fn unusable_types<'p>(catalog: &TypeCatalog, plan: &'p Plan) -> Vec<(
 /// The desired state of a forma, for a request that does not apply it.
 pub(crate) fn lower_forma(forma: &Forma, project: &ProjectId, mode: Mode, catalog: &TypeCatalog) -> Desired {
     desired(forma, &DesireRequest { project, mode, on_failure: OnFailure::Continue, catalog })
+}
+
+pub(crate) fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
+    (stack.clone(), resource.type_name.clone(), resource.label.clone())
+}
+
+/// Each declared resource and target, with its key.
+pub(crate) fn keyed_resources(desired: &Desired) -> impl Iterator<Item = (ResourceKey, &ResourceDesired)> {
+    desired.stacks.iter().flat_map(|stack| {
+        stack.resources.iter().map(|resource| (key_of_resource(&stack.id, resource), resource))
+    })
 }

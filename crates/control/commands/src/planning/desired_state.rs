@@ -11,6 +11,7 @@ use super::local_files::LocalFiles;
 use super::options::{Dependents, PlanOptions};
 use super::skips::report_kept_drift;
 use super::{FormaPlanInput, FormaPlanner, forced, generators, safeguards, takeovers};
+use crate::planning::common::keyed_resources;
 use crate::records::misspelt_stacks::StackLabels;
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, OnFailure, Plan, ResourceDesired, Step, is_target_stack,
@@ -21,6 +22,7 @@ use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::prepare::kept_parts::has_kept_parts;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
+use formwork_deploy::shared::steps::key_of;
 use formwork_identity::Principal;
 use formwork_planner::{PlanOutput, matched_rows, plan};
 use formwork_services::error::ControlError;
@@ -253,16 +255,11 @@ impl FormaPlanner {
         plan: &Plan,
     ) -> Result<(), ControlError> {
         let sends = |step: &&Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
-        let sent: BTreeSet<_> = (plan.steps.iter().filter(sends))
-            .map(|step| (&step.stack, &step.type_name, &step.label))
+        let sent: BTreeSet<_> = plan.steps.iter().filter(sends).map(key_of).collect();
+        let asked: Vec<&ResourceDesired> = keyed_resources(desired)
+            .filter(|(key, resource)| resource.handling.follows.is_none() && sent.contains(key))
+            .map(|(_, resource)| resource)
             .collect();
-        let asked = desired.stacks.iter().flat_map(|stack| {
-            let is_sent = |resource: &&ResourceDesired| {
-                sent.contains(&(&stack.id, &resource.type_name, &resource.label))
-            };
-            stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
-        });
-        let asked: Vec<&ResourceDesired> = asked.collect();
         let found =
             self.pipeline.provider_planner.ask_handlers_of(principal, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }

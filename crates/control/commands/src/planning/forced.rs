@@ -2,6 +2,7 @@
 
 use super::only::as_in_terraform;
 use super::options::PlanOptions;
+use crate::planning::common::keyed_resources;
 use crate::records::address::{Address, find, is_named, split};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Path, Plan, ResourceDesired, is_target_stack};
@@ -92,14 +93,8 @@ pub(crate) fn adopt_unchanged(
     if forma.selection.update_adopted {
         return BTreeSet::new();
     }
-    let mut unchanged = BTreeSet::new();
-    for stack in &desired.stacks {
-        let found = stack.resources.iter().filter(|resource| resource.handling.found);
-        let keys =
-            found.map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()));
-        unchanged.extend(keys.filter(|key| !consent.forced.contains(key)));
-    }
-    unchanged
+    let found = keyed_resources(desired).filter(|(_, resource)| resource.handling.found);
+    found.map(|(key, _)| key).filter(|key| !consent.forced.contains(key)).collect()
 }
 
 /// For each overwrite, the name of its resource on a command line, without quotes.

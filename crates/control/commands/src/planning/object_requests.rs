@@ -1,6 +1,7 @@
 //! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS` in an apply. The group's plugin plans them.
 
 use super::only::OnlySelection;
+use crate::planning::common::keyed_resources;
 use crate::records::address::{Address, is_named, split};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
 use formwork_core_model::{Action, Desired, Plan, PlanAttachments, Step, TypeAbilities};
@@ -91,45 +92,40 @@ pub(crate) fn hand_over(
     plan: &mut Plan,
     attachments: &mut PlanAttachments,
 ) -> Result<(), ControlError> {
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            let Some(requested) = &resource.handling.requested else { continue };
-            let is_own = |step: &Step| {
-                (&step.stack, &step.type_name, &step.label)
-                    == (&stack.id, &resource.type_name, &resource.label)
-            };
-            if requested.is_partial() {
-                plan.steps.iter_mut().filter(|step| is_own(step)).for_each(mark_partial);
-            }
-            let runs = |step: &&Step| {
-                matches!(step.action, Action::Create | Action::Update | Action::Replace) && is_own(step)
-            };
-            let steps: Vec<&Step> = plan.steps.iter().filter(runs).collect();
-            let is_planned = |address: &&String| steps.iter().any(|step| replaces(step, address));
-            if let Some(address) = requested.replace.iter().find(|address| !is_planned(address)) {
-                return Err(ControlError::validation(format!(
-                    "Cannot replace `{0}/{address}`: the objects of `{0}` cannot be planned yet. Apply the changes of its \
+    for ((stack, type_name, label), resource) in keyed_resources(desired) {
+        let Some(requested) = &resource.handling.requested else { continue };
+        let is_own = |step: &Step| step.stack == stack && step.type_name == type_name && step.label == label;
+        if requested.is_partial() {
+            plan.steps.iter_mut().filter(|step| is_own(step)).for_each(mark_partial);
+        }
+        let runs = |step: &&Step| {
+            matches!(step.action, Action::Create | Action::Update | Action::Replace) && is_own(step)
+        };
+        let steps: Vec<&Step> = plan.steps.iter().filter(runs).collect();
+        let is_planned = |address: &&String| steps.iter().any(|step| replaces(step, address));
+        if let Some(address) = requested.replace.iter().find(|address| !is_planned(address)) {
+            return Err(ControlError::validation(format!(
+                "Cannot replace `{0}/{address}`: the objects of `{0}` cannot be planned yet. Apply the changes of its \
                      target first.",
-                    resource.label
-                )));
-            }
-            if requested.is_partial() && steps.iter().any(|step| step.action == Action::Replace) {
-                let flag = if requested.only.is_empty() { "--exclude" } else { "--only" };
-                return Err(ControlError::validation(format!(
-                    "Cannot select some objects of `{0}`, because the whole call is replaced. Pass `{flag} {0}`.",
-                    resource.label
-                )));
-            }
-            for step in steps {
-                let adopted: Vec<_> =
-                    GroupChanges::decode(step).adopted().filter_map(ObjectAddress::parse).collect();
-                let mut shown = Requested::clone(requested);
-                shown
-                    .import
-                    .retain(|text, _| ObjectAddress::parse(text).is_some_and(|own| adopted.contains(&own)));
-                if shown != Requested::default() {
-                    attachments.requested.insert(step.id, shown);
-                }
+                resource.label
+            )));
+        }
+        if requested.is_partial() && steps.iter().any(|step| step.action == Action::Replace) {
+            let flag = if requested.only.is_empty() { "--exclude" } else { "--only" };
+            return Err(ControlError::validation(format!(
+                "Cannot select some objects of `{0}`, because the whole call is replaced. Pass `{flag} {0}`.",
+                resource.label
+            )));
+        }
+        for step in steps {
+            let adopted: Vec<_> =
+                GroupChanges::decode(step).adopted().filter_map(ObjectAddress::parse).collect();
+            let mut shown = Requested::clone(requested);
+            shown
+                .import
+                .retain(|text, _| ObjectAddress::parse(text).is_some_and(|own| adopted.contains(&own)));
+            if shown != Requested::default() {
+                attachments.requested.insert(step.id, shown);
             }
         }
     }

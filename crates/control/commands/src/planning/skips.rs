@@ -5,6 +5,7 @@
 use super::only::objects_named;
 use super::selection::partial_plan;
 use super::{FormaPlanInput, FormaPlanner};
+use crate::planning::common::keyed_resources;
 use crate::records::address::{Address, find, is_named};
 use formwork_core_model::group::is_root;
 use formwork_core_model::{
@@ -71,7 +72,8 @@ impl FormaPlanner {
             return Err(ControlError::validation(format!("Cannot replace `{}`: {reason}.", replaced.label)));
         }
         let mut doubts = decisions.doubts;
-        doubts.retain(|doubt| declared(&input.desired).any(|(_, resource)| resource.path == doubt.path));
+        doubts
+            .retain(|doubt| keyed_resources(&input.desired).any(|(_, resource)| resource.path == doubt.path));
         if !doubts.is_empty() {
             return Err(ControlError::validation("A new label is in doubt.").with_diagnostics(doubts));
         }
@@ -210,15 +212,6 @@ fn take_out(desired: &mut Desired, skips: &Skips) -> Vec<ResourceDesired> {
     skipped
 }
 
-/// Each declared resource and target, with its key.
-fn declared(desired: &Desired) -> impl Iterator<Item = (ResourceKey, &ResourceDesired)> {
-    desired.stacks.iter().flat_map(|stack| {
-        stack.resources.iter().map(|resource| {
-            ((stack.id.clone(), resource.type_name.clone(), resource.label.clone()), resource)
-        })
-    })
-}
-
 /// The matches of the names of `--exclude`, whether declared or `dropped`. A resource's label wins over an address that
 /// is spelled the same.
 fn excluded(
@@ -226,7 +219,8 @@ fn excluded(
     desired: &Desired,
     dropped: &[&Row],
 ) -> Result<BTreeMap<ResourceKey, SkipReason>, ControlError> {
-    let resources = declared(desired).map(|(key, _)| key).filter(|(stack, ..)| !is_target_stack(stack));
+    let resources =
+        keyed_resources(desired).map(|(key, _)| key).filter(|(stack, ..)| !is_target_stack(stack));
     let keys: Vec<ResourceKey> = resources.chain(dropped.iter().copied().map(key_of_row)).collect();
     let stack_names: BTreeMap<_, &str> =
         desired.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
@@ -310,7 +304,7 @@ fn leave_to_user<'r>(
     description: &str,
     obstacle: impl Fn(&ResourceDesired) -> Option<&'r String>,
 ) -> bool {
-    for (key, resource) in declared(&input.desired) {
+    for (key, resource) in keyed_resources(&input.desired) {
         if let Some(reason) = obstacle(resource) {
             tracing::warn!(label = %resource.label, reason, "skipping a resource {description}");
             input.skips.resources.insert(key, SkipReason::NeedsUser);

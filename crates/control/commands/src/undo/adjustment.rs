@@ -5,7 +5,8 @@
 //! it is adjusted to send the values themselves, while the state records it as it was.
 
 use super::change::{Change, Changes};
-use crate::planning::generators::{key_of_resource, references};
+use crate::planning::common::keyed_resources;
+use crate::planning::generators::references;
 use formwork_core_model::{
     Action, Cause, Condition, Desired, Expr, Guard, Lifecycle, Object, Patch, Path, Plan, RecordedValues,
     RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, with_value,
@@ -97,12 +98,10 @@ impl Adjustment {
 /// Makes the steps of a plan record their declarations without the adjustments.
 pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments: &Adjustments) {
     let mut adjusted = BTreeMap::new();
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            let adjustment = source_row(resource).and_then(|row| adjustments.get(&row));
-            if let Some(adjustment) = adjustment.filter(|adjustment| !adjustment.recorded.sent.is_empty()) {
-                adjusted.insert(key_of_resource(&stack.id, resource), adjustment);
-            }
+    for (key, resource) in keyed_resources(desired) {
+        let adjustment = source_row(resource).and_then(|row| adjustments.get(&row));
+        if let Some(adjustment) = adjustment.filter(|adjustment| !adjustment.recorded.sent.is_empty()) {
+            adjusted.insert(key, adjustment);
         }
     }
     for step in plan.steps.iter_mut().filter(|step| !step.deletes_object()) {

@@ -3,7 +3,8 @@
 use super::adjustment::{Adjustments, source_row};
 use super::{Extent, Undoer};
 use crate::planning::FormaPlanInput;
-use crate::planning::generators::{key_of_resource, references, referent};
+use crate::planning::common::key_of_resource;
+use crate::planning::generators::{references, referent};
 use crate::records::from_rows::by_id;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{

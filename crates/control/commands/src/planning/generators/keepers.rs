@@ -1,6 +1,7 @@
 //! Finds the properties that are bound to a generator but keep their first value, by `setOnce` or `ignoreChanges`.
 
 use super::{locate, references, referent};
+use crate::planning::common::keyed_resources;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
     Action, Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,
@@ -38,25 +39,22 @@ pub(super) fn keeper_warnings(desired: &Desired, plan: &Plan) -> Vec<Diagnostic>
     }
     let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
     let created: BTreeSet<_> = creates.map(key_of).collect();
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            if created.contains(&super::key_of_resource(&stack.id, resource)) {
-                continue;
-            }
-            let kept = kept_paths(resource);
-            resource.properties.for_each_leaf(&mut |path, leaf| {
-                let bound = references(&Expr::Leaf(leaf.clone()));
-                let mut sources = bound.iter().filter_map(|reference| referent(&stack.id, reference));
-                let Some((_, _, generator)) = sources.find(|source| drawing.contains(source)) else { return };
-                if kept.iter().any(|kept| kept.contains(path)) {
-                    let message =
-                        format!("`{}.{path}` keeps an earlier value of `{generator}`", resource.label);
-                    let (full, place) = locate(desired, resource, path);
-                    let warning = Diagnostic::warning(ErrorCode::InvalidValue, full, message).at(place);
-                    warnings.push(warning.hint("for the new one, remove its `setOnce` or `ignoreChanges`"));
-                }
-            });
+    for (key, resource) in keyed_resources(desired) {
+        if created.contains(&key) {
+            continue;
         }
+        let kept = kept_paths(resource);
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            let bound = references(&Expr::Leaf(leaf.clone()));
+            let mut sources = bound.iter().filter_map(|reference| referent(&key.0, reference));
+            let Some((_, _, generator)) = sources.find(|source| drawing.contains(source)) else { return };
+            if kept.iter().any(|kept| kept.contains(path)) {
+                let message = format!("`{}.{path}` keeps an earlier value of `{generator}`", resource.label);
+                let (full, place) = locate(desired, resource, path);
+                let warning = Diagnostic::warning(ErrorCode::InvalidValue, full, message).at(place);
+                warnings.push(warning.hint("for the new one, remove its `setOnce` or `ignoreChanges`"));
+            }
+        });
     }
     warnings
 }

@@ -203,10 +203,6 @@ fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, 
     (full, place)
 }
 
-pub(crate) fn key_of_resource(stack: &StackId, resource: &ResourceDesired) -> ResourceKey {
-    (stack.clone(), resource.type_name.clone(), resource.label.clone())
-}
-
 /// The resource that a reference in a stack names.
 pub(crate) fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey> {
     let RefTarget::Resource { stack, type_name: Some(type_name), label } = &reference.to else { return None };

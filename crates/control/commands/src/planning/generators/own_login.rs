@@ -3,8 +3,9 @@
 
 use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, generator_of, scheduled};
-use super::{key_of_resource, locate, references};
+use super::{locate, references};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::keyed_resources;
 use crate::records::from_rows::expression;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, Label, Plan, StackId, is_target_stack};
 use formwork_forma_model::extract::from_stored;
@@ -25,30 +26,25 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
         let logins = logins(input, &rotating);
         let bindings = NewBindings::from_plan(plan, &input.rows);
         let mut found = Diagnostics::default();
-        for stack in &input.desired.stacks {
-            for resource in stack
-                .resources
-                .iter()
-                .filter(|resource| rotates_in_plan || resource.handling.follows.is_none())
-            {
-                let Some(target) = &resource.target else { continue };
-                let Some(generators) = logins.get(target.as_str()) else { continue };
-                let key = key_of_resource(&stack.id, resource);
-                let paths = rotating.get(&key).into_iter().flatten();
-                for (path, generator) in paths.filter(|(_, generator)| generators.contains(generator)) {
-                    let is_new =
-                        bindings.has(&key, path, generator) || bindings.changes_target(target.as_str());
-                    if !rotates_in_plan && !is_new {
-                        continue;
-                    }
-                    let (full, place) = locate(&input.desired, resource, path);
-                    let message = format!(
-                        "A rotation of `{generator}` could not update `{}.{path}`: its target `{target}` logs in with the same value",
-                        resource.label
-                    );
-                    let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
-                    found.push(error.hint("give the resource a target with other credentials"));
+        for (key, resource) in keyed_resources(&input.desired) {
+            if !rotates_in_plan && resource.handling.follows.is_some() {
+                continue;
+            }
+            let Some(target) = &resource.target else { continue };
+            let Some(generators) = logins.get(target.as_str()) else { continue };
+            let paths = rotating.get(&key).into_iter().flatten();
+            for (path, generator) in paths.filter(|(_, generator)| generators.contains(generator)) {
+                let is_new = bindings.has(&key, path, generator) || bindings.changes_target(target.as_str());
+                if !rotates_in_plan && !is_new {
+                    continue;
                 }
+                let (full, place) = locate(&input.desired, resource, path);
+                let message = format!(
+                    "A rotation of `{generator}` could not update `{}.{path}`: its target `{target}` logs in with the same value",
+                    resource.label
+                );
+                let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
+                found.push(error.hint("give the resource a target with other credentials"));
             }
         }
         if found.has_errors() {

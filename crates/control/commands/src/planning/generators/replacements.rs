@@ -3,8 +3,9 @@
 use super::new_bindings::NewBindings;
 use super::rotating::scheduled;
 use super::secret_only_stores::{is_inner_secret_only, is_secret_only};
-use super::{key_of_resource, locate, referent};
+use super::{locate, referent};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::keyed_resources;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange};
 use formwork_core_model::{
@@ -41,18 +42,13 @@ pub(super) fn check_no_replacement(
         return Ok(());
     }
     let mut found = Diagnostics::default();
-    for stack in &input.desired.stacks {
-        for resource in &stack.resources {
-            let key = key_of_resource(&stack.id, resource);
-            for ((_, path), finding) in findings.iter().filter(|((own, _), _)| *own == key) {
-                let (full, place) = locate(&input.desired, resource, path);
-                let message = finding.message(&resource.label, path);
-                found.push(
-                    Diagnostic::error(ErrorCode::ImmutableProperty, full, message)
-                        .at(place)
-                        .hint(finding.hint()),
-                );
-            }
+    for (key, resource) in keyed_resources(&input.desired) {
+        for ((_, path), finding) in findings.iter().filter(|((own, _), _)| *own == key) {
+            let (full, place) = locate(&input.desired, resource, path);
+            let message = finding.message(&resource.label, path);
+            found.push(
+                Diagnostic::error(ErrorCode::ImmutableProperty, full, message).at(place).hint(finding.hint()),
+            );
         }
     }
     Err(ControlError::invalid_template(&found))
@@ -99,18 +95,17 @@ fn rotated_on_schedule(input: &FormaPlanInput, plan: &Plan, catalog: &TypeCatalo
         return findings;
     }
     let bindings = NewBindings::from_plan(plan, &input.rows);
-    for stack in &input.desired.stacks {
-        for resource in stack.resources.iter().filter(|resource| resource.handling.follows.is_none()) {
-            let key = key_of_resource(&stack.id, resource);
-            let Some(rules) = catalog.get(&resource.type_name) else { continue };
-            for (path, generator) in rotating.remove(&key).unwrap_or_default() {
-                if !path.is_root()
-                    && is_create_only(rules.schema(), &path)
-                    && bindings.has(&key, &path, &generator)
-                    && !is_secret_only(&resource.type_name, &resource.metadata, catalog)
-                {
-                    findings.insert((key.clone(), path), Finding { generator, inner: Vec::new() });
-                }
+    let declared =
+        keyed_resources(&input.desired).filter(|(_, resource)| resource.handling.follows.is_none());
+    for (key, resource) in declared {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        for (path, generator) in rotating.remove(&key).unwrap_or_default() {
+            if !path.is_root()
+                && is_create_only(rules.schema(), &path)
+                && bindings.has(&key, &path, &generator)
+                && !is_secret_only(&resource.type_name, &resource.metadata, catalog)
+            {
+                findings.insert((key.clone(), path), Finding { generator, inner: Vec::new() });
             }
         }
     }

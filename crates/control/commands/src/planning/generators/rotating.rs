@@ -1,8 +1,9 @@
 //! Follows the values of generators through the declarations.
 
 use super::keepers::kept_paths;
-use super::{key_of_resource, key_of_row, references, referent};
+use super::{key_of_row, references, referent};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::keyed_resources;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
 use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
@@ -18,34 +19,28 @@ pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
 
 /// The places of the values that last for at most this many milliseconds.
 pub(super) fn scheduled_within(input: &FormaPlanInput, millis: u64) -> Rotating {
-    let is_within = |lifetime: Option<u64>| lifetime.is_some_and(|lifetime| lifetime <= millis);
-    let mut generators = BTreeMap::new();
-    for row in input.rows.iter().filter(|row| is_generator(&row.type_name)) {
-        if row.current.as_ref().is_some_and(|object| is_within(lifetime_millis(&object.sent))) {
-            generators.insert(key_of_row(row), row.label.clone());
-        }
-    }
-    for stack in &input.desired.stacks {
-        for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
-            // A declaration overrides the stored schedule.
-            generators.remove(&key_of_resource(&stack.id, resource));
-            if is_within(lifetime_millis(&resource.properties)) {
-                generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
-            }
-        }
-    }
-    follow(&input.desired, at_roots(generators))
+    of_generators(input, |lifetime| lifetime.is_some_and(|lifetime| lifetime <= millis))
 }
 
 /// The places of the values of all generators.
 pub(super) fn generated(input: &FormaPlanInput) -> Rotating {
+    of_generators(input, |_| true)
+}
+
+/// The places of the values of the generators whose lifetimes, in milliseconds, are wanted.
+fn of_generators(input: &FormaPlanInput, is_wanted: impl Fn(Option<u64>) -> bool) -> Rotating {
     let mut generators = BTreeMap::new();
     for row in input.rows.iter().filter(|row| is_generator(&row.type_name)) {
-        generators.insert(key_of_row(row), row.label.clone());
+        let lifetime = row.current.as_ref().and_then(|object| lifetime_millis(&object.sent));
+        if is_wanted(lifetime) {
+            generators.insert(key_of_row(row), row.label.clone());
+        }
     }
-    for stack in &input.desired.stacks {
-        for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
-            generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
+    for (key, resource) in keyed_resources(&input.desired).filter(|(_, own)| is_generator(&own.type_name)) {
+        // A declaration overrides the stored schedule.
+        generators.remove(&key);
+        if is_wanted(lifetime_millis(&resource.properties)) {
+            generators.insert(key, resource.label.clone());
         }
     }
     follow(&input.desired, at_roots(generators))
@@ -72,19 +67,16 @@ fn follow(desired: &Desired, mut rotating: Rotating) -> Rotating {
     // Propagate along references until no further path is reached.
     let mut has_grown = !rotating.is_empty();
     while std::mem::take(&mut has_grown) {
-        for stack in &desired.stacks {
-            for resource in &stack.resources {
-                resource.properties.for_each_leaf(&mut |path, leaf| {
-                    let bound = references(&Expr::Leaf(leaf.clone()));
-                    let generator =
-                        bound.iter().find_map(|reference| generator_of(&rotating, &stack.id, reference));
-                    let Some(generator) = generator else { return };
-                    if !kept_paths(resource).iter().any(|kept| kept.contains(path)) {
-                        let paths = rotating.entry(key_of_resource(&stack.id, resource)).or_default();
-                        has_grown |= paths.insert(path.clone(), generator).is_none();
-                    }
-                });
-            }
+        for (key, resource) in keyed_resources(desired) {
+            resource.properties.for_each_leaf(&mut |path, leaf| {
+                let bound = references(&Expr::Leaf(leaf.clone()));
+                let generator = bound.iter().find_map(|reference| generator_of(&rotating, &key.0, reference));
+                let Some(generator) = generator else { return };
+                if !kept_paths(resource).iter().any(|kept| kept.contains(path)) {
+                    let paths = rotating.entry(key.clone()).or_default();
+                    has_grown |= paths.insert(path.clone(), generator).is_none();
+                }
+            });
         }
     }
     rotating

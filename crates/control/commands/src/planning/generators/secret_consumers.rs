@@ -3,7 +3,8 @@
 //! They are the generator's secret consumers. One is behind if it has an older value.
 
 use super::readers::{has_earlier_value, readers_of, waiting_groups};
-use super::{key_of_resource, key_of_row, referent};
+use super::{key_of_row, referent};
+use crate::planning::common::keyed_resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
@@ -104,23 +105,21 @@ impl FormaPlanner {
                 behind.insert(row.id.clone());
             }
         }
-        for stack in &input.desired.stacks {
-            for resource in &stack.resources {
-                let Some(row) = rows.get(&key_of_resource(&stack.id, resource)) else { continue };
-                let (Some(object), Some(after)) = (&row.current, planned.get(&row.id)) else { continue };
-                resource.properties.for_each_leaf(&mut |path, leaf| {
-                    let mut is_bound = false;
-                    each_ref(leaf, &mut |reference| {
-                        is_bound |= referent(&stack.id, reference).is_some_and(|key| sources.contains(&key));
-                    });
-                    // An unknown value comes from another user, which is behind itself or has changed otherwise.
-                    let secret = after.at(path).filter(|value| value.as_plain().is_none());
-                    let values = secret.and_then(|secret| secret.comparable()).zip(object.sent.at(path));
-                    if is_bound && values.is_some_and(|(new, sent)| !same(&new, &sent.comparable())) {
-                        behind.insert(row.id.clone());
-                    }
+        for (key, resource) in keyed_resources(&input.desired) {
+            let Some(row) = rows.get(&key) else { continue };
+            let (Some(object), Some(after)) = (&row.current, planned.get(&row.id)) else { continue };
+            resource.properties.for_each_leaf(&mut |path, leaf| {
+                let mut is_bound = false;
+                each_ref(leaf, &mut |reference| {
+                    is_bound |= referent(&key.0, reference).is_some_and(|source| sources.contains(&source));
                 });
-            }
+                // An unknown value comes from another user, which is behind itself or has changed otherwise.
+                let secret = after.at(path).filter(|value| value.as_plain().is_none());
+                let values = secret.and_then(|secret| secret.comparable()).zip(object.sent.at(path));
+                if is_bound && values.is_some_and(|(new, sent)| !same(&new, &sent.comparable())) {
+                    behind.insert(row.id.clone());
+                }
+            });
         }
         Ok(behind)
     }

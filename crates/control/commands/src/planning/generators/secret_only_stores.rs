@@ -1,9 +1,9 @@
 //! Finds the secret-only stores: the objects that hold only a secret, such as a secret's version. A rotation may replace those.
 //! It updates them last, like the other objects that only store a secret for clients.
 
-use super::key_of_resource;
 use super::rotating::{generated, scheduled_within};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::key_of_resource;
 use formwork_core_model::group::type_in;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, ImmutableRule, LookupRule, Metadata, Path, ReplaceOrder, TypeName,

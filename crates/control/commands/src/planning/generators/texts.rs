@@ -4,8 +4,9 @@
 //! A row's properties have only the digest of a secret one, and a rotation or an undo has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
-use super::{key_of_resource, key_of_row, references, referent};
+use super::{key_of_row, references, referent};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::{key_of_resource, keyed_resources};
 use crate::records::from_rows::{Rows, expression, names, point_at, relabel};
 use crate::records::stacks::name_of_stack;
 use formwork_core_model::generator::is_generator;
@@ -104,12 +105,9 @@ impl SecretCarriers {
         let mut carriers = Self(BTreeMap::new());
         let mut declared = BTreeSet::new();
         let mut open = Vec::new();
-        for stack in &desired.stacks {
-            for resource in &stack.resources {
-                declared.insert(key_of_resource(&stack.id, resource));
-                let has_texts = has_secret_text(resource);
-                open.push((key_of_resource(&stack.id, resource), resource.properties.clone(), has_texts));
-            }
+        for (key, resource) in keyed_resources(desired) {
+            declared.insert(key.clone());
+            open.push((key, resource.properties.clone(), has_secret_text(resource)));
         }
         for row in rows.iter().filter(|row| !declared.contains(&key_of_row(row))) {
             let Some(object) = &row.current else { continue };
@@ -171,14 +169,12 @@ fn data_source_dependencies(
         let referred = rows.iter().filter(|other| row.references.contains(&other.id));
         all.insert(key_of_row(row), referred.map(key_of_row).collect());
     }
-    for stack in &desired.stacks {
-        for resource in &stack.resources {
-            if catalog.abilities_of(&resource.type_name).data_source {
-                let mut named = references(&resource.properties);
-                named.extend(resource.dependencies().map(|(on, _)| Ref::to(on)));
-                let named = named.iter().filter_map(|reference| referent(&stack.id, reference));
-                all.insert(key_of_resource(&stack.id, resource), named.collect());
-            }
+    for (key, resource) in keyed_resources(desired) {
+        if catalog.abilities_of(&resource.type_name).data_source {
+            let mut named = references(&resource.properties);
+            named.extend(resource.dependencies().map(|(on, _)| Ref::to(on)));
+            let named = named.iter().filter_map(|reference| referent(&key.0, reference)).collect();
+            all.insert(key, named);
         }
     }
     all

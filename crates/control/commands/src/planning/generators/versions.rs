@@ -3,10 +3,11 @@
 //! A provider sends a write-only attribute, such as `password_wo`, only when its version attribute changes too. Otherwise
 //! the rotation would succeed and leave the old value in force.
 
+use super::locate;
 use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, scheduled};
-use super::{key_of_resource, locate};
 use crate::planning::FormaPlanInput;
+use crate::planning::common::keyed_resources;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, Plan, Segment, Step,
 };
@@ -38,43 +39,38 @@ pub(super) fn check_values_taken(
     }
     let bindings = NewBindings::from_plan(plan, &input.rows);
     let mut found = Diagnostics::default();
-    for stack in &input.desired.stacks {
-        for resource in &stack.resources {
-            // Only a plugin that plans by itself, as a Terraform provider does, has such attributes.
-            if !catalog.abilities_of(&resource.type_name).plans {
-                continue;
-            }
-            let key = key_of_resource(&stack.id, resource);
-            let steps = steps.get(&key).map_or(&[][..], Vec::as_slice);
-            let paths = |rotating: &Rotating| rotating.get(&key).cloned().unwrap_or_default();
-            let mut ignored = paths(&drawn);
-            ignored.retain(|path, _| is_ignored(steps, fixed_version(&resource.properties, path)));
-            // For a resource that the source declares, check future rotations too.
-            if resource.handling.follows.is_none() {
-                let mut later = paths(&scheduled);
-                later.retain(|path, generator| {
-                    fixed_version(&resource.properties, path).is_some_and(|(version, _)| {
-                        bindings.has(&key, path, generator) || bindings.has(&key, &version, generator)
-                    })
-                });
-                ignored.extend(later);
-            }
-            for (path, generator) in ignored {
-                let (full, place) = locate(&input.desired, resource, &path);
-                let message = format!(
-                    "The provider of `{}` would ignore a new value of `{generator}` in `{path}`",
-                    resource.label
-                );
-                let hint = match fixed_version(&resource.properties, &path) {
-                    Some((version, _)) => {
-                        format!("bind `{version}` to the generator's `gen.generation`, and apply that")
-                    }
-                    None => {
-                        "give it a value that no rotation changes, or add it to `ignoreChanges`".to_owned()
-                    }
-                };
-                found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place).hint(hint));
-            }
+    for (key, resource) in keyed_resources(&input.desired) {
+        // Only a plugin that plans by itself, as a Terraform provider does, has such attributes.
+        if !catalog.abilities_of(&resource.type_name).plans {
+            continue;
+        }
+        let steps = steps.get(&key).map_or(&[][..], Vec::as_slice);
+        let paths = |rotating: &Rotating| rotating.get(&key).cloned().unwrap_or_default();
+        let mut ignored = paths(&drawn);
+        ignored.retain(|path, _| is_ignored(steps, fixed_version(&resource.properties, path)));
+        // For a resource that the source declares, check future rotations too.
+        if resource.handling.follows.is_none() {
+            let mut later = paths(&scheduled);
+            later.retain(|path, generator| {
+                fixed_version(&resource.properties, path).is_some_and(|(version, _)| {
+                    bindings.has(&key, path, generator) || bindings.has(&key, &version, generator)
+                })
+            });
+            ignored.extend(later);
+        }
+        for (path, generator) in ignored {
+            let (full, place) = locate(&input.desired, resource, &path);
+            let message = format!(
+                "The provider of `{}` would ignore a new value of `{generator}` in `{path}`",
+                resource.label
+            );
+            let hint = match fixed_version(&resource.properties, &path) {
+                Some((version, _)) => {
+                    format!("bind `{version}` to the generator's `gen.generation`, and apply that")
+                }
+                None => "give it a value that no rotation changes, or add it to `ignoreChanges`".to_owned(),
+            };
+            found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place).hint(hint));
         }
     }
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }

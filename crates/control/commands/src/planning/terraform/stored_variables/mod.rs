@@ -9,6 +9,7 @@ mod keep;
 mod tests;
 mod values;
 
+use crate::planning::common::keyed_resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{
@@ -93,29 +94,27 @@ impl FormaPlanner {
         if !self.pipeline.sent_code.is_on_server() {
             return Ok(warnings);
         }
-        for stack in &desired.stacks {
-            for root in &stack.resources {
-                let Some(row) = row_of(root, &stack.id, rows.iter().copied()) else { continue };
-                if !inherits(root) {
-                    continue;
-                }
-                let stored = self.stored_declaration(caller, row).await?;
-                let given = Values::from_expr(&root.properties);
-                let applied = Values::from_expr(&stored);
-                let omitted = if ignores_variables(root) {
-                    applied.omitted_by(&Values::default())
-                } else {
-                    applied.omitted_by(&given)
-                };
-                let is_repetition = given.are_among(&applied)
-                    && CallView::new(&root.properties).checksum() == CallView::new(&stored).checksum();
-                if let Some(name) = omitted.first().filter(|_| !is_repetition && is_limited(caller)) {
-                    self.permit_stored_value(caller, &desired.project, row, name).await?;
-                }
-                let sensitive = sensitive_in(root, &stack.id, forma, &desired.project);
-                let used = sensitive.into_iter().filter(|secret| omitted.contains(&secret.name));
-                warnings.extend(used.map(|secret| warning(forma, root, &secret.name, "runs with")));
+        for ((stack, ..), root) in keyed_resources(desired) {
+            let Some(row) = row_of(root, &stack, rows.iter().copied()) else { continue };
+            if !inherits(root) {
+                continue;
             }
+            let stored = self.stored_declaration(caller, row).await?;
+            let given = Values::from_expr(&root.properties);
+            let applied = Values::from_expr(&stored);
+            let omitted = if ignores_variables(root) {
+                applied.omitted_by(&Values::default())
+            } else {
+                applied.omitted_by(&given)
+            };
+            let is_repetition = given.are_among(&applied)
+                && CallView::new(&root.properties).checksum() == CallView::new(&stored).checksum();
+            if let Some(name) = omitted.first().filter(|_| !is_repetition && is_limited(caller)) {
+                self.permit_stored_value(caller, &desired.project, row, name).await?;
+            }
+            let sensitive = sensitive_in(root, &stack, forma, &desired.project);
+            let used = sensitive.into_iter().filter(|secret| omitted.contains(&secret.name));
+            warnings.extend(used.map(|secret| warning(forma, root, &secret.name, "runs with")));
         }
         Ok(warnings)
     }
