@@ -6,6 +6,7 @@ use super::patch_references::{Referents, is_required, lost_references, restore_r
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
 use crate::records::from_rows::{Rows, expression, lifecycle_of, properties_of};
+use crate::records::values::live_properties;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
@@ -144,10 +145,7 @@ impl ApplyPlanner {
         let (Some(rules), Some(object)) = (self.services.catalog.get(&patch.type_name), &row.current) else {
             return;
         };
-        let live = match seen {
-            Some(Observation::Present { properties, .. }) => Some(properties),
-            _ => None,
-        };
+        let live = live_properties(seen);
         patch.properties = without_defaults(rules.schema(), &patch.properties, paths, &object.sent, live);
     }
 
@@ -168,13 +166,12 @@ impl ApplyPlanner {
         };
         Annotations::of_row(row).patch(patch);
         let mut members: IndexMap<_, _> = named.into_iter().collect();
-        let declarable = match (&row.current, seen) {
-            (Some(object), Some(Observation::Present { properties, .. })) if rules.abilities().plans => {
-                Some(formwork_planner::observed_as_declared(object, properties))
+        let declarable = live_properties(seen).map(|properties| match &row.current {
+            Some(object) if rules.abilities().plans => {
+                formwork_planner::observed_as_declared(object, properties)
             }
-            (_, Some(Observation::Present { properties, .. })) => Some(properties.clone()),
-            _ => None,
-        };
+            _ => properties.clone(),
+        });
         // Nested write-only members cannot be read back, so they come from the previous declaration.
         let follows_hints = !rules.abilities().plans && rules.tier(&|_| None).is_none();
         for (name, property) in &rules.schema().properties {

@@ -22,19 +22,20 @@ use crate::records::stacks::upstreams::order_as_applied;
 use crate::records::stacks::{
     NamedStack, RecordChanges, StackRecord, all_stacks, known_stack, stack_labels, stack_rows,
 };
+use crate::records::values::references;
 use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
 use dropped::AppliedRows;
 use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_core_model::{
-    Diagnostic, ErrorCode, Expr, Json, Label, Mode, OperationKind, Path, ProjectId, Row, RowId, SecretSlots,
+    Diagnostic, ErrorCode, Json, Label, Mode, OperationKind, Path, ProjectId, Row, RowId, SecretSlots,
     StackId, TARGET_STACK, TypeName, is_target_stack,
 };
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
 use formwork_deploy::assess::{AssessRequest, FrontEndChecks, GuardContext};
-use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose, each_ref};
+use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_deploy::locate::places::Places;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
@@ -149,7 +150,8 @@ impl DestroySelector {
                 let resources = forma.resources.iter();
                 let parts = forma.parts.iter().filter(|part| part.is_unevaluated);
                 let is_deleted = |target: &&formwork_forma_model::Target| {
-                    forma.is_declared_without_resources(&target.label) || has_reference(&target.config)
+                    forma.is_declared_without_resources(&target.label)
+                        || !references(&target.config).is_empty()
                 };
                 Ok(RowFilter::Declared {
                     resources: resources
@@ -639,13 +641,6 @@ impl Formae {
         warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);
         Ok(warnings)
     }
-}
-
-/// Whether a value contains a reference.
-fn has_reference(value: &Expr) -> bool {
-    let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |_| found = true));
-    found
 }
 
 /// The effects of deleting the targets among the rows in `going`.

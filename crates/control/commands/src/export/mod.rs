@@ -7,9 +7,10 @@ mod declarations;
 
 use crate::formae::State;
 use crate::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
-use crate::records::stacks::outputs::{load_referred, references, row_of};
+use crate::records::stacks::outputs::{load_referred, row_of};
 use crate::records::stacks::secret_outputs::{is_sealed, open_output};
 use crate::records::stacks::{NamedStack, known_stack, name_of_stack};
+use crate::records::values::references;
 use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_core_model::target::TargetView;

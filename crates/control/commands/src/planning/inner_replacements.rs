@@ -4,8 +4,8 @@
 
 use super::FormaPlanInput;
 use crate::records::from_rows::{Rows, expression, names, properties_of};
-use formwork_core_model::{Observation, Plan, ProjectId, Row, RowId, StackId, Step, Stored};
-use formwork_deploy::authorise::each_ref;
+use crate::records::values::{live_properties, references};
+use formwork_core_model::{Plan, ProjectId, Ref, Row, RowId, StackId, Step, Stored};
 use formwork_planner::{refers_to_replaced, replaced_in_group};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -32,10 +32,7 @@ impl<'a> InnerReplacements<'a> {
                 && let Some(row) = input.rows.iter().find(|row| Some(&row.id) == step.row.existing())
                 && let Some(object) = &row.current
             {
-                let live = match input.observed.get(&row.id) {
-                    Some(Observation::Present { properties, .. }) => properties,
-                    _ => &object.echo,
-                };
+                let live = live_properties(input.observed.get(&row.id)).unwrap_or(&object.echo);
                 updates.push(GroupUpdate { step, row, live });
             }
         }
@@ -64,14 +61,10 @@ impl<'a> InnerReplacements<'a> {
             }
             let mut known = Rows::from([(&update.row.id, Cow::Borrowed(update.row))]);
             let declared = expression(&properties_of(services, self.project, row, &mut known).await?);
-            let mut is_affected = false;
-            declared.for_each_leaf(&mut |_, leaf| {
-                each_ref(leaf, &mut |reference| {
-                    is_affected |= names(reference, update.row)
-                        && refers_to_replaced(update.step, update.live, reference);
-                });
-            });
-            if is_affected {
+            let is_affected = |reference: &Ref| {
+                names(reference, update.row) && refers_to_replaced(update.step, update.live, reference)
+            };
+            if references(&declared).iter().any(is_affected) {
                 return Ok(Some(update.step));
             }
         }

@@ -3,11 +3,11 @@
 use super::object_requests;
 use super::only::OnlySelection;
 use crate::records::address::{Address, find};
+use crate::records::values::references;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref, RefTarget, StackId,
     TypeName,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::request::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource, Selection, stack_id};
 use formwork_services::error::ControlError;
@@ -53,15 +53,11 @@ pub(crate) fn forced_by_name(forma: &Forma) -> Vec<usize> {
 
 /// Visits the stack, type and label of each resource that a value refers to.
 pub(crate) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &Label)) {
-    value.for_each_leaf(&mut |_, leaf| {
-        each_ref(leaf, &mut |reference| {
-            if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
-                &reference.to
-            {
-                visit(&stack.name, type_name, label);
-            }
-        });
-    });
+    for reference in references(value) {
+        if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to {
+            visit(&stack.name, type_name, label);
+        }
+    }
 }
 
 /// The part of a forma that `--only` selects: the named resources, those of `--replace`, the calls that import an object,

@@ -80,10 +80,7 @@ pub async fn lifecycle_of<'r>(
     if lifecycle.depends_on.is_empty() {
         return Ok(lifecycle);
     }
-    let mut references = Vec::new();
-    properties_of(services, project, row, known).await?.for_each_leaf(&mut |_, leaf| {
-        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-    });
+    let references = observed_references(&properties_of(services, project, row, known).await?);
     let mut referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
     // A dependency may have been removed from the state.
     referred.retain(|referred| referred.is_live());
@@ -119,10 +116,7 @@ pub(crate) async fn ordering_references(
     let mut known = Rows::new();
     let dependencies = lifecycle_of(services, project, row, &mut known).await?.depends_on;
     let dependencies: Vec<Ref> = dependencies.into_iter().map(Ref::to).collect();
-    let mut references = Vec::new();
-    properties_of(services, project, row, &mut known).await?.for_each_leaf(&mut |_, leaf| {
-        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-    });
+    let references = observed_references(&properties_of(services, project, row, &mut known).await?);
     let only_orders = |referred: &Row| {
         let is_named = |reference: &Ref| names(reference, referred);
         dependencies.iter().any(is_named) && !references.iter().any(is_named)
@@ -145,10 +139,7 @@ pub async fn properties_of<'r>(
     }
     let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
     let declared = Annotations::of_row(row).restored(&object.sent, project);
-    let mut references = Vec::new();
-    declared.for_each_leaf(&mut |_, leaf| {
-        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
-    });
+    let references = observed_references(&declared);
     let bound = |reference: &Ref| {
         let id = row.referent(&reference.to)?;
         referred.iter().position(|other| other.id == *id)
@@ -228,6 +219,14 @@ pub(crate) fn without_former_references(declared: &Expr, row: &Row, known: &Rows
             _ => None,
         }
     })
+}
+
+fn observed_references(value: &Observed) -> Vec<Ref> {
+    let mut references = Vec::new();
+    value.for_each_leaf(&mut |_, leaf| {
+        each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+    });
+    references
 }
 
 /// Visits the references of a leaf, each with its resolved value if that is known.

@@ -15,3 +15,4 @@ pub mod stacks;
 pub mod unmanaged;
 pub mod unmanaged_content;
 pub mod upstream;
+pub(crate) mod values;

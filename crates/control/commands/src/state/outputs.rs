@@ -2,10 +2,11 @@
 
 use crate::formae::State;
 use crate::records::stacks::outputs::{
-    StackOutputs, StackRows, load_referred, references, refers_to_secret, resolved, row_of, shown,
+    StackOutputs, StackRows, load_referred, refers_to_secret, resolved, row_of, shown,
 };
 use crate::records::stacks::secret_outputs::{is_sealed, open_output};
 use crate::records::stacks::{known_stack, visible_stacks};
+use crate::records::values::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
 use formwork_core_model::{

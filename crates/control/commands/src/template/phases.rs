@@ -12,10 +12,10 @@ use crate::planning::options::{Dependents, PlanOptions};
 use crate::records::formations::FormationRecord;
 use crate::records::formations::notes::notes;
 use crate::records::former_addresses::FormerRows;
+use crate::records::values::references;
 use formwork_core_model::{
     Desired, Diagnostic, Json, OperationKind, RefTarget, ResourceDesired, Row, Severity, StackKey,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
@@ -311,13 +311,11 @@ impl Formations {
         for (_, value) in
             outputs.filter(|(name, _)| template["outputs"][&***name] != stored["outputs"][&***name])
         {
-            value.for_each_leaf(&mut |_, leaf| {
-                each_ref(leaf, &mut |reference| {
-                    if let RefTarget::Resource { label, .. } = &reference.to {
-                        deferred.forced.insert((record.id.clone(), label.clone()));
-                    }
-                });
-            });
+            for reference in references(value) {
+                if let RefTarget::Resource { label, .. } = reference.to {
+                    deferred.forced.insert((record.id.clone(), label));
+                }
+            }
         }
         Ok(provider_plan_cache)
     }

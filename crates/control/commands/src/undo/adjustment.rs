@@ -6,7 +6,7 @@
 
 use super::change::{Change, Changes};
 use crate::planning::common::keyed_resources;
-use crate::planning::generators::references;
+use crate::records::values::references;
 use formwork_core_model::{
     Action, Cause, Condition, Desired, Expr, Guard, Lifecycle, Object, Patch, Path, Plan, RecordedValues,
     RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, with_value,

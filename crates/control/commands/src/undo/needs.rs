@@ -1,6 +1,7 @@
 //! Keeps all that the resources which stay may need: the objects that they use, and the other users of their secrets.
 
 use super::change::{Change, Changes, Reason, StayCause, UndoAction, sends};
+use crate::records::values::has_leaf;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Action, Object, Path, RefTarget, Row, RowId, Step, Stored, StoredLeaf};
@@ -151,15 +152,10 @@ fn is_named_by(used: &Change, user: &Change) -> bool {
 
 /// Whether some properties have a value of a resource, other than a secret.
 fn has_value_of(properties: &Stored, row: &Row) -> bool {
-    let mut has_value = false;
-    properties.for_each_leaf(&mut |_, leaf| {
-        if let StoredLeaf::Resolved { reference, .. } = leaf
-            && let RefTarget::Resource { label, .. } = &reference.to
-        {
-            has_value |= *label == row.label;
-        }
-    });
-    has_value
+    has_leaf(properties, |leaf| {
+        let StoredLeaf::Resolved { reference, .. } = leaf else { return false };
+        matches!(&reference.to, RefTarget::Resource { label, .. } if *label == row.label)
+    })
 }
 
 /// Whether the return of `other` would take away a secret on which it agrees with `user`, as a role's password does with its URL.
@@ -185,8 +181,7 @@ fn loses_shared_secret(changes: &Changes, user: &Change, other: &Change) -> bool
 /// Whether a row has a secret of `source` as a whole value, or refers to `source` and has a secret text.
 fn may_take_secret(row: &Row, source: &RowId) -> bool {
     let Some(properties) = sent(row) else { return false };
-    let mut has_text = false;
-    properties.for_each_leaf(&mut |_, leaf| has_text |= matches!(leaf, StoredLeaf::Digest(_)));
+    let has_text = has_leaf(properties, |leaf| matches!(leaf, StoredLeaf::Digest(_)));
     has_text && row.references.contains(source) || held_sources(row).contains(source)
 }
 

@@ -4,8 +4,9 @@ use super::adjustment::{Adjustments, source_row};
 use super::{Extent, Undoer};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::key_of_resource;
-use crate::planning::generators::{references, referent};
+use crate::planning::generators::referent;
 use crate::records::from_rows::by_id;
+use crate::records::values::references;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Expr, Json, Label, Path, Plan, Planned, Ref, ResourceDesired, Row, Step, Stored, mask, same,

@@ -6,11 +6,11 @@ use super::adjustment::{Adjustment, Adjustments, source_row};
 use super::change::{Change, Changes};
 use super::drift::drifted_values;
 use crate::planning::FormaPlanInput;
-use crate::planning::generators::references;
+use crate::records::values::{known_changes, references};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Catalog as _, Lifecycle, Object, Observation, Patch, Path, ResourceDesired, Step, Stored,
-    TypeName, TypeRules, same, with_value,
+    Action, Catalog as _, Lifecycle, Object, Observation, Path, ResourceDesired, Step, Stored, TypeName,
+    TypeRules, same, with_value,
 };
 use formwork_deploy::shared::omitted::begins_at;
 use formwork_services::types::catalog::TypeCatalog;
@@ -178,7 +178,7 @@ impl<'a> EarlierValues<'a> {
     }
 
     fn is_patched(&self, path: &Path) -> bool {
-        matches!(self.update.map(|step| &step.patch), Some(Patch::Final(changes)) if changes.iter().any(|change| path.contains(&change.path)))
+        self.update.into_iter().flat_map(known_changes).any(|change| path.contains(&change.path))
     }
 
     /// The properties whose declarations the apply has recorded without a write, since the object had those values already.

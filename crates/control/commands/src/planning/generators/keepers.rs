@@ -1,7 +1,8 @@
 //! Finds the properties that are bound to a generator but keep their first value, by `setOnce` or `ignoreChanges`.
 
-use super::{locate, references, referent};
+use super::{locate, referent};
 use crate::planning::common::keyed_resources;
+use crate::records::values::references;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
     Action, Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,

@@ -24,13 +24,13 @@ pub(crate) use secret_consumers::new_secret_consumers;
 pub(crate) use secret_only_stores::{is_inner_secret_only, is_secret_only};
 
 use super::{FormaPlanInput, FormaPlanner};
+use crate::records::values::live_properties;
 use due::{PendingRotation, PendingWork};
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, SourceRange, StackId, Stored, TypeName,
+    Certainty, Desired, Expr, Json, Path, Ref, RefTarget, ResourceDesired, Row, RowId, SecretSlots,
+    SourceRange, StackId, Stored, TypeName,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
 use formwork_planner::{PlanOutput, key_of_row, matched_rows};
@@ -143,10 +143,7 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
         }
         let stored = generator::generation(&object.sent).unwrap_or_default();
         let attempted = row.intent.as_ref().and_then(|intent| generator::generation(&intent.sent));
-        let seen = match observed.get(&row.id) {
-            Some(Observation::Present { properties, .. }) => generator::generation(properties),
-            _ => None,
-        };
+        let seen = live_properties(observed.get(&row.id)).and_then(generator::generation);
         // An interrupted draw may have got further than the state says, and its generation must not be reused.
         let latest = stored.max(attempted.unwrap_or_default()).max(seen.unwrap_or_default());
         let reason = if let Some(reason) = rotations.draws.get(&row.id) {
@@ -208,11 +205,4 @@ pub(crate) fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey>
     let RefTarget::Resource { stack, type_name: Some(type_name), label } = &reference.to else { return None };
     let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
     Some((stack, type_name.clone(), label.clone()))
-}
-
-/// The references in a value.
-pub(crate) fn references(value: &Expr) -> Vec<Ref> {
-    let mut found = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
-    found
 }

@@ -1,12 +1,13 @@
 //! Rejects a rotation that would lock a target out. A target that logs in with a generated password switches to the new
 //! one as soon as it is generated, so it cannot log in to set that password.
 
+use super::locate;
 use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, generator_of, scheduled};
-use super::{locate, references};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
 use crate::records::from_rows::expression;
+use crate::records::values::references;
 use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, Label, Plan, StackId, is_target_stack};
 use formwork_forma_model::extract::from_stored;
 use formwork_services::error::ControlError;

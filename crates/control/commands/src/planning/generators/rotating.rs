@@ -1,9 +1,10 @@
 //! Follows the values of generators through the declarations.
 
 use super::keepers::kept_paths;
-use super::{key_of_row, references, referent};
+use super::{key_of_row, referent};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
+use crate::records::values::references;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
 use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
 use formwork_deploy::shared::steps::{ResourceKey, key_of};

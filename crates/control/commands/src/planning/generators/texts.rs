@@ -4,11 +4,12 @@
 //! A row's properties have only the digest of a secret one, and a rotation or an undo has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
 
-use super::{key_of_row, references, referent};
+use super::{key_of_row, referent};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::{key_of_resource, keyed_resources};
 use crate::records::from_rows::{Rows, expression, names, point_at, relabel};
 use crate::records::stacks::name_of_stack;
+use crate::records::values::{has_leaf, references};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,
@@ -89,11 +90,9 @@ pub(super) fn record(
 
 /// Whether a resource sends its provider a secret string that is built from references.
 pub(super) fn has_secret_text(resource: &ResourceDesired) -> bool {
-    let mut found = false;
-    resource.properties.for_each_leaf(&mut |_, leaf| {
-        found |= matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) && is_secret(leaf);
-    });
-    found && resource.target.is_some()
+    let is_secret_text =
+        |leaf: &ExprLeaf| matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) && is_secret(leaf);
+    resource.target.is_some() && has_leaf(&resource.properties, is_secret_text)
 }
 
 /// The resources that have a secret string, or whose secrets may be generated values, each with the paths that it declares as expressions.
@@ -199,9 +198,7 @@ pub(super) async fn restore_texts(
     for (resource, position) in resources.into_iter().zip(matched) {
         let Some(row) = position.map(|position| &rows[position]) else { continue };
         let Some(object) = &row.current else { continue };
-        let mut keeps = false;
-        resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_placeholder(leaf));
-        if !keeps || row.declared_metadata().texts_slot().is_none() {
+        if !has_leaf(&resource.properties, is_placeholder) || row.declared_metadata().texts_slot().is_none() {
             continue;
         }
         let texts = present_texts(services, row).await?.unwrap_or_default();

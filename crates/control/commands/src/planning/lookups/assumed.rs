@@ -10,7 +10,7 @@ use super::{DataLookups, LookUp, WantedOutputs};
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::stacks::outputs::references;
+use crate::records::values::references;
 use async_trait::async_trait;
 use formwork_core_model::{
     Action, ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, sha256_hex,

@@ -1,8 +1,8 @@
 //! Checks the lookups that a forma was evaluated with against its caller and its plan.
 
 use super::{failed, too_early};
-use crate::records::stacks::outputs::references;
 use crate::records::stacks::stack_labels;
+use crate::records::values::references;
 use formwork_core_model::{Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step};
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};

@@ -7,7 +7,7 @@ use crate::planning::targets::target_replacements;
 use crate::planning::validate::check_valid;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::lookups::was_applied;
-use crate::records::stacks::outputs::references;
+use crate::records::values::references;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{

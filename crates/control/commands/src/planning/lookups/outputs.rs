@@ -6,8 +6,9 @@
 
 use super::{LookUp, failed, too_early, values};
 use crate::records::stacks::known_stack;
-use crate::records::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
+use crate::records::stacks::outputs::{StackRows, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
+use crate::records::values::references;
 use formwork_core_model::{
     Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
 };

@@ -5,11 +5,10 @@
 
 use super::outputs::{WantedOutputs, withheld_output};
 use super::{too_early, values};
-use crate::records::stacks::outputs::{
-    StackRows, is_secret, references, refers_to_secret, resolved, row_of, shown,
-};
+use crate::records::stacks::outputs::{StackRows, is_secret, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_storable;
 use crate::records::stacks::stack_labels;
+use crate::records::values::references;
 use formwork_core_model::{
     Action, Expr, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
 };

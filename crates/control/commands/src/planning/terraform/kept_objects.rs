@@ -5,12 +5,12 @@
 
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
+use crate::records::values::known_changes;
 use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Json, Patch, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step,
-    same,
+    Action, Diagnostic, ErrorCode, Json, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step, same,
 };
 use formwork_deploy::assess::overwrite::overwrites_in_group;
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -137,8 +137,7 @@ fn changed_outputs(step: &Step) -> BTreeSet<String> {
         [Segment::Key(group), Segment::Key(name), ..] if &**group == OUTPUTS => Some(name.to_string()),
         _ => None,
     };
-    let Patch::Final(changes) = &step.patch else { return BTreeSet::new() };
-    changes.iter().filter_map(name).collect()
+    known_changes(step).iter().filter_map(name).collect()
 }
 
 /// The objects that a plan changes in the call of another plan's step.

@@ -6,6 +6,7 @@ use super::secret_outputs::{is_sealed, is_storable};
 use super::stack_labels;
 use crate::records::address::Address;
 use crate::records::misspelt_stacks::StackLabels;
+use crate::records::values::{has_leaf, references};
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::group::secret_marks_property;
@@ -13,7 +14,6 @@ use formwork_core_model::{
     Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, Json, Operand, Part, Path,
     ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_identity::Principal;
@@ -76,19 +76,17 @@ pub(crate) fn check_none_lost(
 
 /// Whether a declared value contains a secret, or a reference that is marked as opaque.
 pub(crate) fn is_secret(value: &Expr) -> bool {
-    let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| {
-        each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
-        found |= match leaf {
-            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
-            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                parts.iter().any(|part| matches!(part, Part::Secret(_)))
-            }
-            ExprLeaf::Once(inner) => is_secret(inner),
-            ExprLeaf::Ref(_) => false,
-        };
-    });
-    found
+    let is_opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;
+    has_leaf(value, |leaf| match leaf {
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
+            Part::Secret(_) => true,
+            Part::Ref(reference) => is_opaque(reference),
+            Part::Text(_) => false,
+        }),
+        ExprLeaf::Once(inner) => is_secret(inner),
+        ExprLeaf::Ref(reference) => is_opaque(reference),
+    })
 }
 
 /// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
@@ -222,13 +220,6 @@ pub(super) fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
         Ok::<_, Infallible>(Some(Expr::Leaf(leaf)))
     });
     changed.unwrap_or_default()
-}
-
-/// All references in a value.
-pub(crate) fn references(value: &Expr) -> Vec<Ref> {
-    let mut found = Vec::new();
-    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
-    found
 }
 
 /// The rows of stacks, by the stack's label.

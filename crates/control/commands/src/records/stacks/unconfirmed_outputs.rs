@@ -5,9 +5,10 @@
 //! take it for an output that the stack lacks.
 
 use super::StackDoc;
-use super::outputs::{references, with_references};
+use super::outputs::with_references;
 use super::secret_outputs::is_sealed;
 use super::settings::SettingChange;
+use crate::records::values::references;
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, StackId, Step, same};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id, wire};

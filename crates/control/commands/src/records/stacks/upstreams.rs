@@ -1,7 +1,7 @@
 //! Finds the stacks that a stack comes after: those whose outputs it looks up, and its declared dependencies.
 
-use super::outputs::references;
 use super::{StackDoc, known_stack, labels_of, stack_labels};
+use crate::records::values::references;
 use formwork_core_model::{Json, Plan, PlanAttachments, ProjectId, RefTarget};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};

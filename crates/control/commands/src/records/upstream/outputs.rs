@@ -2,8 +2,9 @@
 
 use crate::records::formation_outputs::settled_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
+use crate::records::stacks::outputs::{StackRows, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
+use crate::records::values::references;
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;

@@ -1,7 +1,8 @@
 //! The values that a row was sent from the resources of other stacks.
 
 use crate::records::from_rows::expression;
-use crate::records::stacks::outputs::{references, resolved};
+use crate::records::stacks::outputs::resolved;
+use crate::records::values::references;
 use formwork_core_model::{
     Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefPath, RefTarget, Row, Segment,
     StackId, Stored, Visibility, digest_of, digest_of_part, same, secret_digest_at,

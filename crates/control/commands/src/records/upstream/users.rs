@@ -6,6 +6,7 @@ use super::references::{SentValue, is_bound, named_stack, sent_values, value_nam
 use crate::records::stacks::outputs::StackRows;
 use crate::records::stacks::settings::SettingChange;
 use crate::records::stacks::{STACK, StackDoc, dependents};
+use crate::records::values::has_leaf;
 use formwork_core_model::{
     Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, RefTarget, Row, RowId,
     RowRef, StackId, Step, StoredLeaf, is_target_stack,
@@ -366,7 +367,6 @@ fn using_stack(id: StackId, doc: &StackDoc) -> UsingStack {
 /// Whether a row was sent a secret string that may have a value of `source` in it.
 fn has_secret_text(row: &Row, source: &Row) -> bool {
     let Some(object) = &row.current else { return false };
-    let mut has_digest = false;
-    object.sent.for_each_leaf(&mut |_, leaf| has_digest |= matches!(leaf, StoredLeaf::Digest(_)));
+    let has_digest = has_leaf(&object.sent, |leaf| matches!(leaf, StoredLeaf::Digest(_)));
     has_digest && row.referents.values().any(|id| *id == source.id)
 }

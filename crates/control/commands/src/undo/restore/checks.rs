@@ -6,10 +6,11 @@ use super::{RestoreDeletes, limits};
 use crate::planning::FormaPlanInput;
 use crate::planning::generators::is_inner_secret_only;
 use crate::records::from_rows::by_id;
+use crate::records::values::known_changes;
 use crate::undo::adjustment::source_row;
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, InnerAction};
-use formwork_core_model::{Action, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, RowId, Step};
+use formwork_core_model::{Action, ErrorCode, Observation, Path, Plan, Planned, RowId, Step};
 use formwork_deploy::assess::guards::undo_losses::refuse;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
@@ -122,7 +123,7 @@ fn older_loss(change: &Change, plan: &Plan, step: &Step, catalog: &TypeCatalog) 
 /// its inputs have absorbed a hotfix. The values of a group's objects cannot be sent one by one.
 fn overwritten_drift(change: &Change, plan: &Plan, step: &Step) -> Option<String> {
     let before = change.applied.before.as_ref()?;
-    let applied = change.applied.write.as_ref().map_or(&[][..], patch_of);
+    let applied = change.applied.write.as_ref().map_or(&[][..], known_changes);
     let mut paths = Vec::new();
     for object in plan.object_changes(step, None) {
         let known = object.attributes.iter().filter(|own| own.after.is_none_or(Planned::is_known));
@@ -133,11 +134,4 @@ fn overwritten_drift(change: &Change, plan: &Plan, step: &Step) -> Option<String
             && !applied.iter().any(|other| other.path.contains(path) || path.contains(&other.path))
     })?;
     Some(format!("its return would overwrite `{path}`, which the apply has not changed"))
-}
-
-fn patch_of(step: &Step) -> &[PatchOp] {
-    match &step.patch {
-        Patch::Final(changes) => changes,
-        Patch::None | Patch::AtRuntime => &[],
-    }
 }

@@ -1,6 +1,7 @@
 //! Compares an object after a restore with the one that the apply has found. It names paths and no values, since anyone who may
 //! see the apply can read the report.
 
+use crate::records::values::known_changes;
 use crate::undo::added::{Added, added, is_blank, sendable};
 use crate::undo::before::Before;
 use crate::undo::secrets::read_digest;
@@ -236,8 +237,8 @@ impl Expectation {
 impl Findings {
     /// Compares the attributes of a group's objects to which the apply has given a known value. Their providers compute the others.
     fn compare_patched(&mut self, write: Option<&Step>, before: &Stored, live: &Stored) {
-        let Some(Patch::Final(changes)) = write.map(|step| &step.patch) else { return };
-        for change in changes.iter().filter(|change| change.after.as_ref().is_none_or(Planned::is_known)) {
+        let changes = write.into_iter().flat_map(known_changes);
+        for change in changes.filter(|change| change.after.as_ref().is_none_or(Planned::is_known)) {
             let [was, is] = [before, live].map(|read| read.at(&change.path).unwrap_or_default().comparable());
             add_differences(change.path.clone(), &was, &is, &mut self.differing);
         }

@@ -5,6 +5,7 @@ use super::Restorer;
 use super::comparison::{After, Baseline, Expectation};
 use crate::operations::{RestoreReports, announce_restore};
 use crate::records::stacks::labels_of;
+use crate::records::values::live_properties;
 use async_trait::async_trait;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
@@ -143,11 +144,7 @@ impl Restorer {
                 resource.demote(RestoreOutcome::NotChecked, "its read has failed");
             }
             (Some((row, object)), seen) => {
-                let live = if let Some(Observation::Present { properties, .. }) = seen {
-                    Some(properties)
-                } else {
-                    None
-                };
+                let live = live_properties(seen);
                 let write = expectation.write.and_then(|step| reads.plan.step(step));
                 expectation.judge(
                     resource,
