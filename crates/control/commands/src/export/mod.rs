@@ -8,7 +8,7 @@ mod declarations;
 use crate::formae::State;
 use crate::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
 use crate::records::stacks::outputs::{load_referred, row_of};
-use crate::records::stacks::secret_outputs::{is_sealed, open_output};
+use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
 use crate::records::stacks::{NamedStack, known_stack, name_of_stack};
 use crate::records::values::references;
 use declarations::ReferenceResolver;
@@ -24,7 +24,7 @@ use formwork_engine_core::shown_by;
 use formwork_forma_model::export::{
     Export, Exporter, SnapshotObject, SnapshotResource, SnapshotTarget, StackSnapshot,
 };
-use formwork_forma_model::{Annotations, stack_id, wire};
+use formwork_forma_model::{Annotations, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::blocking;
@@ -227,19 +227,14 @@ impl State {
         for (name, stored) in
             doc.outputs.into_iter().filter(|(name, _)| !doc.unconfirmed_outputs.contains(name))
         {
-            let is_secret = is_sealed(&stored);
-            let written = if is_secret {
-                open_output(&self.services, &records.stack.id, &name, &stored).map(Secret::into_exposed)
-            } else {
-                Some(stored)
-            };
-            let Some(declared) = written.and_then(|written| wire::read_value(written, project).ok()) else {
+            let Some(declared) = open_declaration(&self.services, project, &records.stack.id, &name, &stored)
+            else {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
                 return Err(ControlError::new(ErrorCode::SecretUnavailable, message));
             };
             load_referred(&self.services, caller, project, &declared, &mut resolver.stacks).await?;
             self.fetch_referenced_secrets(caller, project, &declared, &mut resolver).await?;
-            snapshot.outputs.push((name, resolver.of_output(&declared, is_secret)));
+            snapshot.outputs.push((name, resolver.of_output(&declared, is_sealed(&stored))));
         }
         snapshot.failures = resolver.failures;
         Ok(snapshot)

@@ -1,6 +1,6 @@
 //! The lookups that a stack keeps from the forma that it was applied from.
 
-use super::stacks::dependents::looking_up;
+use super::stacks::stacks_with;
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
 use formwork_core_model::{Json, ProjectId};
@@ -8,6 +8,7 @@ use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_forma_model::{Forma, Lookup};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
+use formwork_store_core::StackFacet;
 
 /// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.
 const MAX_KEPT_BYTES: usize = 256 << 10;
@@ -36,7 +37,7 @@ async fn records_of(
     action: &str,
 ) -> Result<Vec<(String, Lookup)>, ControlError> {
     let mut found = Vec::new();
-    for stack in looking_up(&*services.reader, project, &asked.name).await? {
+    for stack in stacks_with(&*services.reader, project, StackFacet::LooksUp(&asked.name)).await? {
         let label = stack.doc.label;
         if authorise::may(caller, &stack_request(action, project, &label)) {
             let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));

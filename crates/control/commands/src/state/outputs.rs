@@ -2,9 +2,9 @@
 
 use crate::formae::State;
 use crate::records::stacks::outputs::{
-    StackOutputs, StackRows, load_referred, refers_to_secret, resolved, row_of, shown,
+    StackOutputs, StackRows, load_referred, load_stack, refers_to_secret, resolved, row_of, shown,
 };
-use crate::records::stacks::secret_outputs::{is_sealed, open_output};
+use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
 use crate::records::stacks::{known_stack, visible_stacks};
 use crate::records::values::references;
 use formwork_access::authorise;
@@ -13,7 +13,7 @@ use formwork_core_model::{
     ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Secret, Visibility,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
-use formwork_forma_model::{stack_id, wire};
+use formwork_forma_model::wire;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
@@ -104,13 +104,8 @@ impl State {
             if doc.unconfirmed_outputs.contains(name) {
                 return Err(unavailable("the apply that declared it has not succeeded"));
             }
-            let declared = if is_sealed(stored) {
-                open_output(&self.services, &named.id, name, stored)
-            } else {
-                Some(Secret::new(stored.clone()))
-            };
-            let declared = declared.and_then(|secret| wire::read_value(secret.into_exposed(), project).ok());
-            let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
+            let declared = open_declaration(&self.services, project, &named.id, name, stored)
+                .ok_or_else(|| unavailable("it cannot be decrypted"))?;
 
             let mut effects = Effects::default();
             // The caller must be allowed to refer to every stack that the output shows a value of.
@@ -122,12 +117,7 @@ impl State {
             let mut effects = Effects::default();
             for reference in references(&declared) {
                 let RefTarget::Resource { stack: Some(source), .. } = &reference.to else { continue };
-                if !rows.contains_key(&*source.name) {
-                    rows.insert(
-                        source.name.to_string(),
-                        self.services.reader.rows(&stack_id(project, &source.name)).await?,
-                    );
-                }
+                load_stack(&*self.services.reader, project, &source.name, &mut rows).await?;
                 let is_hidden = shown(&rows, &reference) == Operand::Pending;
                 if is_hidden || reference.visibility == Visibility::Opaque {
                     effects.add(Effect::Secret {

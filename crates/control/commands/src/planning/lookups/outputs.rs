@@ -6,14 +6,14 @@
 
 use super::{LookUp, failed, too_early, values};
 use crate::records::stacks::known_stack;
-use crate::records::stacks::outputs::{StackRows, refers_to_secret, resolved, row_of, shown};
+use crate::records::stacks::outputs::{StackRows, load_stack, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
 use crate::records::values::references;
 use formwork_core_model::{
     Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
-use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
+use formwork_forma_model::{Lookup, LookupKind, wire};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use indexmap::IndexMap;
@@ -130,12 +130,7 @@ pub(super) async fn stack_outputs(
         }
         for reference in references(&declared) {
             let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
-            if !rows.contains_key(&*stack.name) {
-                rows.insert(
-                    stack.name.to_string(),
-                    services.reader.rows(&stack_id(project, &stack.name)).await?,
-                );
-            }
+            load_stack(&*services.reader, project, &stack.name, &mut rows).await?;
             // Fail if the resource is missing, or has an `intent`: a provider call whose outcome is not known yet.
             // Otherwise a default in the output's expression could hide that the value is only pending.
             if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {

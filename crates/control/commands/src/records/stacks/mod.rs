@@ -4,7 +4,6 @@
 //! what an apply has yet to confirm.
 
 pub mod absent_roots;
-pub(crate) mod dependents;
 pub mod expiry;
 pub mod guests;
 pub mod origin;

@@ -20,6 +20,7 @@ use formwork_identity::Principal;
 use formwork_planner::{ReferenceNames, referred_operand};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
+use formwork_store_core::Reader;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -233,6 +234,24 @@ pub(crate) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row
     rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_referred)
 }
 
+/// Adds the rows of a stack, unless they are loaded.
+pub(crate) async fn load_stack(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    label: &str,
+    rows: &mut StackRows,
+) -> Result<(), ControlError> {
+    if !rows.contains_key(label) {
+        rows.insert(label.to_owned(), reader.rows(&stack_id(project, label)).await?);
+    }
+    Ok(())
+}
+
+/// The declaration in a stored output, unless it is secret or cannot be read.
+pub(crate) fn public_declaration(stored: &Json, project: &ProjectId) -> Option<Expr> {
+    if is_sealed(stored) { None } else { wire::read_value(stored.clone(), project).ok() }
+}
+
 /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
 pub(crate) async fn load_referred(
     services: &Services,
@@ -246,7 +265,7 @@ pub(crate) async fn load_referred(
             && !rows.contains_key(&*stack.name)
             && authorise::may(principal, &stack_request(LIST, project, &stack.name))
         {
-            rows.insert(stack.name.to_string(), services.reader.rows(&stack_id(project, &stack.name)).await?);
+            load_stack(&*services.reader, project, &stack.name, rows).await?;
         }
     }
     Ok(())
@@ -322,7 +341,7 @@ pub async fn declarable_outputs(
     let mut others = Vec::new();
     let mut rows = StackRows::new();
     for (name, value) in stored {
-        let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
+        let value = public_declaration(&value, project);
         if let Some(value) = &value {
             load_referred(services, principal, project, value, &mut rows).await?;
         }

@@ -110,13 +110,24 @@ fn seal_output(services: &Services, stack: &StackId, name: &str, declared: &Secr
     wire::write_value(&Expr::Leaf(ExprLeaf::Secret(Secret::new(sealed.as_str().into()))))
 }
 
-/// The declaration in a stored secret output.
-pub(crate) fn open_output(
+/// The declaration in any stored output, with its secrets.
+pub(crate) fn open_declaration(
     services: &Services,
+    project: &ProjectId,
     stack: &StackId,
     name: &str,
     stored: &Json,
-) -> Option<Secret<Json>> {
+) -> Option<Expr> {
+    let written = if is_sealed(stored) {
+        open_output(services, stack, name, stored)?.into_exposed()
+    } else {
+        stored.clone()
+    };
+    wire::read_value(written, project).ok()
+}
+
+/// The declaration in a stored secret output.
+fn open_output(services: &Services, stack: &StackId, name: &str, stored: &Json) -> Option<Secret<Json>> {
     let sealed = Sealed::parse(stored["$value"].as_str()?).ok()?;
     let text = services.key.open(&associated_data(stack, name), &sealed).ok()?;
     serde_json::from_slice(text.expose()).ok().map(Secret::new)

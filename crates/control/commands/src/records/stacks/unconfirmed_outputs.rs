@@ -5,11 +5,10 @@
 //! take it for an output that the stack lacks.
 
 use super::StackDoc;
-use super::outputs::with_references;
-use super::secret_outputs::is_sealed;
+use super::outputs::{public_declaration, with_references};
 use super::settings::SettingChange;
 use crate::records::values::references;
-use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, StackId, Step, same};
+use formwork_core_model::{Expr, ExprLeaf, Json, Ref, RefTarget, StackId, Step, same};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id, wire};
 
@@ -47,9 +46,9 @@ pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> 
         if kind != "output" || stack.as_ref() != Some(&doc.label) {
             continue;
         }
-        let new = declared.get(&name).and_then(|stored| public_value(stored, project));
+        let new = declared.get(&name).and_then(|stored| public_declaration(stored, project));
         let published = doc.outputs.get(&name).filter(|_| !doc.unconfirmed_outputs.contains(&name));
-        let old = published.and_then(|stored| public_value(stored, project));
+        let old = published.and_then(|stored| public_declaration(stored, project));
         // A literal, a secret or a removal says something about the stack as a whole.
         let needs_whole_stack = new.as_ref().is_none_or(|new| !changes_only_references(old.as_ref(), new));
         let is_applied = new.iter().flat_map(references).all(|reference| is_applied(&reference, ending));
@@ -64,11 +63,6 @@ pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> 
         }
     }
     true
-}
-
-/// The declaration in a stored output, unless it is secret.
-fn public_value(stored: &Json, project: &ProjectId) -> Option<Expr> {
-    if is_sealed(stored) { None } else { wire::read_value(stored.clone(), project).ok() }
 }
 
 /// Whether a new declaration brings no literal part that the old one lacks.

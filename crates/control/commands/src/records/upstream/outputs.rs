@@ -2,11 +2,12 @@
 
 use crate::records::formation_outputs::settled_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::stacks::outputs::{StackRows, refers_to_secret, resolved, row_of, shown};
-use crate::records::stacks::secret_outputs::is_sealed;
+use crate::records::stacks::outputs::{
+    StackRows, load_stack, public_declaration, refers_to_secret, resolved, row_of, shown,
+};
 use crate::records::values::references;
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, same};
-use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
+use formwork_forma_model::{Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, Record as _};
 use std::collections::BTreeMap;
@@ -96,12 +97,8 @@ pub(super) struct DeclaredOutputs(pub(super) BTreeMap<String, Option<Expr>>);
 
 impl DeclaredOutputs {
     pub(super) fn from_record(doc: Option<&StackDoc>, project: &ProjectId) -> Self {
-        let mut declared = BTreeMap::new();
-        for (name, stored) in doc.into_iter().flat_map(|doc| &doc.outputs) {
-            let value = if is_sealed(stored) { None } else { wire::read_value(stored.clone(), project).ok() };
-            declared.insert(name.clone(), value);
-        }
-        Self(declared)
+        let outputs = doc.into_iter().flat_map(|doc| &doc.outputs);
+        Self(outputs.map(|(name, stored)| (name.clone(), public_declaration(stored, project))).collect())
     }
 
     /// The references in one output.
@@ -118,10 +115,8 @@ impl DeclaredOutputs {
     ) -> Result<(), ControlError> {
         let all: Vec<Ref> = self.0.values().flatten().flat_map(references).collect();
         for reference in all {
-            if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
-                && !rows.contains_key(&*stack.name)
-            {
-                rows.insert(stack.name.to_string(), reader.rows(&stack_id(project, &stack.name)).await?);
+            if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to {
+                load_stack(reader, project, &stack.name, rows).await?;
             }
         }
         Ok(())

@@ -5,7 +5,7 @@ use super::planned::{NewValue, new_value};
 use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
 use crate::records::stacks::outputs::StackRows;
 use crate::records::stacks::settings::SettingChange;
-use crate::records::stacks::{STACK, StackDoc, dependents};
+use crate::records::stacks::{STACK, StackDoc, stacks_with};
 use crate::records::values::has_leaf;
 use formwork_core_model::{
     Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, RefTarget, Row, RowId,
@@ -17,7 +17,7 @@ use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_services::error::ControlError;
 use formwork_services::records::stack_users::{StackUser, UsingStack, ValueEffect};
 use formwork_services::services::loaded;
-use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _};
+use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, Record as _, StackFacet};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The outputs that a plan changes, with their new values.
@@ -83,7 +83,7 @@ impl UserFinder<'_> {
         let deletes =
             self.plan.steps.iter().any(|step| step.stack == stack.id && deletes_for_good(self.plan, step));
         let kind = if is_stack { LookupKind::Stack } else { LookupKind::Formation };
-        for record in dependents::looking_up(self.reader, &self.plan.project, name).await? {
+        for record in stacks_with(self.reader, &self.plan.project, StackFacet::LooksUp(name)).await? {
             if self.inside.contains(&record.id) {
                 continue;
             }
