@@ -100,33 +100,18 @@ pub struct PlannedForma {
 
 impl From<ShownPlan> for PlannedForma {
     fn from(shown: ShownPlan) -> Self {
-        let ShownPlan {
-            plan,
-            hash,
-            changes,
-            warnings,
-            drift,
-            unauthorized,
-            refusals,
-            is_rejected,
-            stacks,
-            reviewed,
-            refresh,
-            rule_checks,
-            users,
-        } = shown;
         Self {
-            warnings,
-            drift,
-            unauthorized,
-            refusals,
-            is_rejected,
-            stacks,
-            reviewed,
-            users,
-            refresh,
-            rule_checks,
-            ..Self::past(plan, hash, changes)
+            warnings: shown.warnings,
+            drift: shown.drift,
+            unauthorized: shown.unauthorized,
+            refusals: shown.refusals,
+            is_rejected: shown.is_rejected,
+            stacks: shown.stacks,
+            reviewed: shown.reviewed,
+            users: shown.users,
+            refresh: shown.refresh,
+            rule_checks: shown.rule_checks,
+            ..Self::past(shown.plan, shown.hash, shown.changes)
         }
     }
 }

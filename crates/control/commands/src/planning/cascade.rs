@@ -8,9 +8,9 @@ use super::{FormaPlanInput, FormaPlanner};
 use crate::records::from_rows::{Rows, ordering_references, rebuild_declaration};
 use crate::records::stacks::{StackDoc, StackRecord, name_of_stack};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, Diagnostics, ErrorCode, GainedSafeguard, Matching, Mode, OnFailure,
-    Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
-    is_target_stack, stricter, target_stack,
+    Action, Desired, Diagnostic, Diagnostics, ErrorCode, Matching, Mode, OnFailure, Ownership, Path, Plan,
+    Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK, is_target_stack, stricter,
+    target_stack,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
 use formwork_deploy::shared::targets::replacement::{cannot_move, last_key, leaving};
@@ -369,19 +369,9 @@ fn find_or_add_stack<'d>(
     on_failure: OnFailure,
 ) -> &'d mut StackDesired {
     let at = desired.stacks.iter().position(|stack| stack.id == *id).unwrap_or_else(|| {
-        desired.stacks.push(StackDesired {
-            id: id.clone(),
-            key,
-            mode: Mode::Patch,
-            ownership: Ownership::DeclaredOnly,
-            matching: Matching::TypeLabelTarget,
-            on_failure,
-            resources: Vec::new(),
-            outputs: indexmap::IndexMap::new(),
-            metadata: None,
-            gained: GainedSafeguard::default(),
-            deleted_first: Vec::new(),
-        });
+        let empty =
+            StackDesired::nothing(id.clone(), key, Ownership::DeclaredOnly, Matching::TypeLabelTarget);
+        desired.stacks.push(StackDesired { mode: Mode::Patch, on_failure, ..empty });
         desired.stacks.len() - 1
     });
     &mut desired.stacks[at]

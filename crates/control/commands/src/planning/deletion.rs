@@ -44,9 +44,7 @@ impl FormaPlanner {
         let of_targets = self.services.rows(&targets).await?;
         let mut known = KnownStacks::new();
         if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
-            let ownership = Ownership::Full;
-            let matching = Matching::TypeLabel;
-            let stack = StackDesired::nothing(targets, key, ownership, matching);
+            let stack = StackDesired::nothing(targets, key, Ownership::Full, Matching::TypeLabel);
             stacks.push(StackDesired { mode: Mode::Patch, ..stack });
         } else {
             known.insert(key, targets);
