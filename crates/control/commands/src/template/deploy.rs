@@ -130,14 +130,8 @@ impl Formations {
                 &StackKey::new(project.clone(), request.name.as_str()),
             );
             let sealed = seal_template(&self.services.key, &stack, checked.template.raw());
-            let pending = PendingDeploy {
-                operation: operation.clone(),
-                kind: OperationKind::Create,
-                template: Some(sealed),
-                resolved_parameters: prepared.notes.resolved_parameters.clone(),
-                kept_secrets: prepared.notes.kept_secrets.clone(),
-                origin: prepared.notes.origin.clone(),
-            };
+            let pending =
+                PendingDeploy::new(&operation, OperationKind::Create, Some(sealed), &prepared.notes);
             let doc =
                 claim(&FormationDoc::creating(&request.name, request.metadata, pending), &request.options)?;
             prepared.records.push(doc.creation(&stack, &project));
@@ -205,17 +199,16 @@ impl Formations {
         };
         let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let operation = OperationId::from(ids::mint("form_op"));
+        let sealed = seal_template(&self.services.key, id, checked.to_store());
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             metadata: request.metadata.unwrap_or_else(|| existing.doc.metadata.clone()),
-            pending: Some(PendingDeploy {
-                operation: operation.clone(),
-                kind: OperationKind::Update,
-                template: Some(seal_template(&self.services.key, id, checked.to_store())),
-                resolved_parameters: prepared.notes.resolved_parameters.clone(),
-                kept_secrets: prepared.notes.kept_secrets.clone(),
-                origin: prepared.notes.origin.clone(),
-            }),
+            pending: Some(PendingDeploy::new(
+                &operation,
+                OperationKind::Update,
+                Some(sealed),
+                &prepared.notes,
+            )),
             ..claimed
         };
         prepared.records.push(existing.replaced_by(&doc));

@@ -16,6 +16,7 @@ use formwork_core_model::{
 use formwork_deploy::assess::{AssessRequest, ShownPlan};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::prepare::PreparedPlan;
+use formwork_deploy::shared::history::Notes;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_engine::progress::{self, Phase};
@@ -25,7 +26,7 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::records::ids;
 use futures_util::future::BoxFuture;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The timeout of the check for delete blockers.
@@ -55,26 +56,13 @@ impl Formations {
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {
                 status: FormationStatus::Deleting,
-                pending: Some(PendingDeploy {
-                    operation: operation.clone(),
-                    kind: OperationKind::Delete,
-                    template: None,
-                    resolved_parameters: None,
-                    kept_secrets: BTreeMap::new(),
-                    origin: None,
-                }),
+                pending: Some(PendingDeploy::new(&operation, OperationKind::Delete, None, &Notes::default())),
                 ..existing.doc.clone()
             };
             prepared.records.push(existing.replaced_by(&doc));
             let checks = DeleteChecks { formations: self, record: &existing };
-            self.start_formation(
-                caller,
-                prepared,
-                options,
-                &checks,
-                Deploy { formation: id.clone(), operation },
-            )
-            .await
+            let deploy = Deploy { formation: id.clone(), operation };
+            self.start_formation(caller, prepared, options, &checks, deploy).await
         })
     }
 

@@ -23,7 +23,6 @@ use formwork_deploy::authorise::Purpose;
 use formwork_deploy::describe::changes::{StoredSettings, past_changes};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::unread::RefreshReport;
-use formwork_deploy::shared::history::Notes;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
@@ -34,7 +33,6 @@ use formwork_services::request::input::check_name;
 use formwork_store_core::{ObjectWrite, SavedPlan};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A saved plan, without its secrets.
@@ -359,11 +357,16 @@ impl Formations {
             let operation = OperationId::from(ids::mint("form_op"));
             let mut plan = Arc::unwrap_or_clone(self.whole_plan(&saved)?);
             let new_name = if request.formation.is_none() { name } else { None };
-            let onto = match request.formation.clone() {
-                Some(id) => self.onto_existing(&caller, id, request, &inputs.notes, &operation).await?,
-                None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
+            let kind =
+                if request.formation.is_some() { OperationKind::Update } else { OperationKind::Create };
+            let pending = PendingDeploy {
+                resolved_parameters: request.resolved_parameters.clone(),
+                ..PendingDeploy::new(&operation, kind, Some(request.template.clone()), &inputs.notes)
             };
-            let Destination { stack, rows, record } = onto;
+            let Destination { stack, rows, record } = match request.formation.clone() {
+                Some(id) => self.onto_existing(&caller, id, request, pending).await?,
+                None => self.onto_new(&saved, request, pending, name, &mut plan)?,
+            };
             let caller = &caller.with_formation_permit(permit, stack.as_str());
             let options = self
                 .pipeline
@@ -424,15 +427,9 @@ impl Formations {
         principal: &Principal,
         stack: StackId,
         request: ApplyInputs,
-        notes: &Notes,
-        operation: &OperationId,
+        pending: PendingDeploy,
     ) -> Result<Destination, ControlError> {
         let existing = self.unchanged_formation(principal, &stack, &request).await?;
-        let pending = PendingDeploy {
-            kept_secrets: notes.kept_secrets.clone(),
-            origin: notes.origin.clone(),
-            ..pending(operation, OperationKind::Update, request.template, request.resolved_parameters)
-        };
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             pending: Some(pending),
@@ -449,9 +446,8 @@ impl Formations {
         &self,
         saved: &SavedPlan,
         request: ApplyInputs,
-        notes: &Notes,
+        mut pending: PendingDeploy,
         name: Option<&str>,
-        operation: &OperationId,
         plan: &mut Plan,
     ) -> Result<Destination, ControlError> {
         let name = name.ok_or_else(|| {
@@ -463,12 +459,7 @@ impl Formations {
         rebind(plan, &stack, &StackKey::new(saved.project.clone(), name));
         // The template was bound to the placeholder id, so encrypt it again for the real one.
         let template = open_template(&self.services.key, &PLACEHOLDER_ID.into(), &request.template)?;
-        let template = seal_template(&self.services.key, &stack, &template);
-        let kind = OperationKind::Create;
-        let pending = PendingDeploy {
-            origin: notes.origin.clone(),
-            ..pending(operation, kind, template, request.resolved_parameters)
-        };
+        pending.template = Some(seal_template(&self.services.key, &stack, &template));
         let doc = FormationDoc {
             source_project: request.source_project,
             environment: request.environment,
@@ -515,20 +506,4 @@ fn has_other_owner<T: PartialEq>(now: Option<&T>, [own, base]: [&Option<T>; 2]) 
 /// The associated data that binds an encrypted secret to its plan and slot.
 fn aad(hash: PlanHash, slot: &SlotId) -> Vec<u8> {
     format!("plan:{hash}:{slot}").into_bytes()
-}
-
-fn pending(
-    operation: &OperationId,
-    kind: OperationKind,
-    template: Sealed,
-    resolved_parameters: Option<Json>,
-) -> PendingDeploy {
-    PendingDeploy {
-        operation: operation.clone(),
-        kind,
-        template: Some(template),
-        resolved_parameters,
-        kept_secrets: BTreeMap::new(),
-        origin: None,
-    }
 }

@@ -139,13 +139,7 @@ impl FormationViews {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<FormationView>, ControlError>> {
         Box::pin(async move {
-            let projects = self
-                .authoriser
-                .reach(principal, project, "formations:ListFormations", FORMATION_SRN_TYPE)
-                .await?;
-            self.authoriser
-                .audit_list(principal, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
-                .await?;
+            let projects = self.projects_to_list(principal, project).await?;
             if projects.as_ref().is_some_and(Vec::is_empty) {
                 return Ok(Page { items: Vec::new(), total: 0 });
             }
@@ -194,14 +188,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<Option<FormationView>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
-            let projects = self
-                .authoriser
-                .reach(principal, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE)
-                .await?;
-            self.authoriser
-                .audit_list(principal, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
-                .await?;
-            if projects.as_ref().is_some_and(Vec::is_empty) {
+            if self.projects_to_list(principal, Some(&project)).await?.as_ref().is_some_and(Vec::is_empty) {
                 return Ok(None);
             }
             let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
@@ -236,6 +223,18 @@ impl FormationViews {
             }
             Ok(Page { items, total: page.total })
         })
+    }
+
+    /// Audits a list of formations, and returns the projects that it may cover; `None` for all.
+    async fn projects_to_list(
+        &self,
+        principal: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<Option<Vec<ProjectId>>, ControlError> {
+        let action = "formations:ListFormations";
+        let projects = self.authoriser.reach(principal, project, action, FORMATION_SRN_TYPE).await?;
+        self.authoriser.audit_list(principal, projects.as_deref(), action, FORMATION_SRN_TYPE).await?;
+        Ok(projects)
     }
 
     /// Builds the view of a record, without the outputs that are credentials.

@@ -13,7 +13,7 @@ use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_core_model::{
     ErrorCode, Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId,
 };
-use formwork_deploy::shared::history::TemplateOrigin;
+use formwork_deploy::shared::history::{Notes, TemplateOrigin};
 use formwork_iam::Srn;
 use formwork_services::error::ControlError;
 use formwork_services::request::environment::EnvironmentName;
@@ -118,6 +118,25 @@ pub struct PendingDeploy {
     pub kept_secrets: BTreeMap<RowId, BTreeSet<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) origin: Option<TemplateOrigin>,
+}
+
+impl PendingDeploy {
+    /// A deploy of a plan with these notes. A deletion has no template.
+    pub(crate) fn new(
+        operation: &OperationId,
+        kind: OperationKind,
+        template: Option<Sealed>,
+        notes: &Notes,
+    ) -> Self {
+        Self {
+            operation: operation.clone(),
+            kind,
+            template,
+            resolved_parameters: notes.resolved_parameters.clone(),
+            kept_secrets: notes.kept_secrets.clone(),
+            origin: notes.origin.clone(),
+        }
+    }
 }
 
 /// A record with its identity.
