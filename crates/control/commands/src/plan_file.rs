@@ -325,11 +325,7 @@ impl Formae {
                 self.authoriser.project_to_write(principal, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
             let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
-            let caller = &self
-                .pipeline
-                .authoriser
-                .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
-                .await?;
+            let caller = &self.planner.authorise_stacks(principal, &project, purpose, labels.clone()).await?;
             // Whoever applies the file needs all permissions that its plan needed.
             caller.authorise(rest.effects).await?;
             self.pipeline.assessor.restore_versions(&public.plan, &inputs).await?;
@@ -374,13 +370,11 @@ impl Formae {
         Box::pin(async move {
             let PlanFile { public, inputs, rest, concealed, .. } = self.decode_plan_file(text)?;
             let project = formwork_access::authorise::project_of(principal, Some(&public.project_id))?;
-            let stacks = Effects::on_stacks(labels_of(&public.plan));
-            self.pipeline
-                .authoriser
-                .authorise(principal, &project, Purpose::Plan, stacks)
-                .await?
-                .authorise(rest.effects)
+            let caller = self
+                .planner
+                .authorise_stacks(principal, &project, Purpose::Plan, labels_of(&public.plan))
                 .await?;
+            caller.authorise(rest.effects).await?;
             let plan = concealed.unwrap_or(public.plan);
             let changes = past_changes(&self.services, &plan, &StoredSettings::default());
             let planned = PlannedForma::past(plan.into(), public.plan_hash, changes);

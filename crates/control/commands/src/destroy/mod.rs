@@ -604,11 +604,7 @@ impl Formae {
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
         let purpose = Purpose::Destroy.before_review(intent, principal, project, &stacks);
-        let caller = self
-            .pipeline
-            .authoriser
-            .authorise(principal, project, purpose, Effects::on_stacks(stacks))
-            .await?;
+        let caller = self.planner.authorise_stacks(principal, project, purpose, stacks).await?;
         if let DestroySelector::Stack(stack) = &request.what {
             confine_policy_run(&self.services, &caller, project, stack).await?;
         }

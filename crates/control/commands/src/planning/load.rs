@@ -223,6 +223,17 @@ impl FormaPlanner {
         self.pipeline.versions.pin(pinned.collect(), declared)
     }
 
+    /// Authorises a request on the stacks with these labels.
+    pub(crate) async fn authorise_stacks(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+        labels: impl IntoIterator<Item = String>,
+    ) -> Result<AuthorisedCaller, ControlError> {
+        self.pipeline.authoriser.authorise(principal, project, purpose, Effects::on_stacks(labels)).await
+    }
+
     /// Authorises a forma's stacks and outputs. Planning adds the rest.
     ///
     /// # Errors
@@ -238,11 +249,7 @@ impl FormaPlanner {
             let mut stacks = stack_labels(forma);
             stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
             let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
-            let caller = self
-                .pipeline
-                .authoriser
-                .authorise(principal, project, purpose, Effects::on_stacks(stacks))
-                .await?;
+            let caller = self.authorise_stacks(principal, project, purpose, stacks).await?;
             self.pin_versions(project, forma)?;
             self.pipeline.versions.adopt_to_apply(ids).await?;
             let outputs: Vec<_> =

@@ -8,7 +8,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, PLAN, stack_request};
 use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{ProjectId, Row, TARGET_STACK, Timestamp, TypeName};
-use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::shared::secrets::users::with_users;
@@ -168,11 +168,8 @@ impl Formae {
                 ..RequestOptions::default()
             },
         };
-        let caller = &self
-            .pipeline
-            .authoriser
-            .authorise(principal, project, Purpose::Plan, Effect::Stack(label.clone()).into())
-            .await?;
+        let caller =
+            &self.planner.authorise_stacks(principal, project, Purpose::Plan, [label.clone()]).await?;
         let preview = self.assess_rotation(caller, project, &request, generator, Intent::Preview, true).await;
         Obstacle::all(preview, &BTreeSet::new())
     }

@@ -17,7 +17,7 @@ use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Desired, ErrorCode, OnFailure, OperationKind, ProjectId, Row};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan, PlannedCommand};
-use formwork_deploy::authorise::{AuthorisedCaller, Effect, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -78,11 +78,7 @@ impl Formae {
             check_project_exists(&self.services, &project).await?;
             let (stack, row) = self.find_generator(principal, &project, request).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let caller = &self
-                .pipeline
-                .authoriser
-                .authorise(principal, &project, purpose, Effect::Stack(stack).into())
-                .await?;
+            let caller = &self.planner.authorise_stacks(principal, &project, purpose, [stack]).await?;
             let assessed =
                 loaded::afresh(self.assess_rotation(caller, &project, request, row, intent, false)).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
@@ -117,9 +113,8 @@ impl Formae {
         generator: Row,
     ) -> BoxFuture<'a, Result<bool, ControlError>> {
         Box::pin(async move {
-            let effect = Effect::Stack(stack.to_owned());
             let caller =
-                &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effect.into()).await?;
+                &self.planner.authorise_stacks(principal, project, Purpose::Plan, [stack.to_owned()]).await?;
             let label = generator.label.clone();
             let mut input = self.input_of(caller, project, generator).await?;
             self.planner.add_due_rotations(caller, &mut input).await?;

@@ -25,7 +25,7 @@ use formwork_core_model::{
     Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
-use formwork_deploy::authorise::{AuthorisedCaller, Effects, HIDDEN_RESOURCE, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -343,9 +343,8 @@ impl State {
             }
             let edited = chosen.iter().copied().chain(objects.iter().map(|named| named.group));
             let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
-            let effects = Effects::on_stacks(stacks.clone());
             let purpose = Purpose::Destroy.before_review(intent, principal, &project, &stacks);
-            let caller = &self.pipeline.authoriser.authorise(principal, &project, purpose, effects).await?;
+            let caller = &self.planner.authorise_stacks(principal, &project, purpose, stacks.clone()).await?;
             let known = stacks_labelled(&self.services, &project, &stacks).await?;
             // Use the plugin versions that these stacks were last applied with.
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;

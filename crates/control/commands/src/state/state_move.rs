@@ -21,7 +21,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::reviews::may_apply_own_review;
-use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
+use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::history::state_edit::StateEdit;
 use formwork_deploy::shared::request::Intent;
@@ -86,11 +86,7 @@ impl State {
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
             let purpose = Purpose::Apply.before_review(intent, principal, &project, &labels);
-            let caller = &self
-                .pipeline
-                .authoriser
-                .authorise(principal, &project, purpose, Effects::on_stacks(labels.clone()))
-                .await?;
+            let caller = &self.planner.authorise_stacks(principal, &project, purpose, labels.clone()).await?;
 
             let known = stacks_labelled(&self.services, &project, &labels).await?;
             self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;

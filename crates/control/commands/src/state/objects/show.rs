@@ -8,7 +8,7 @@ use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_core_model::group::{Edit, inner_addresses};
 use formwork_core_model::{ErrorCode, NativeId, ProjectId, Stored};
-use formwork_deploy::authorise::{Effects, Purpose};
+use formwork_deploy::authorise::Purpose;
 use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::shared::secrets::attributes::with_omitted_secrets;
 use formwork_engine::EditQuestion;
@@ -40,8 +40,8 @@ impl State {
             return Ok(());
         }
         let Some(group) = row.current.as_ref() else { return Ok(()) };
-        let effects = Effects::on_stacks([stack.clone()]);
-        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::Plan, effects).await?;
+        let caller =
+            &self.planner.authorise_stacks(principal, project, Purpose::Plan, [stack.clone()]).await?;
         let context = EditContext { caller, project, targets: &[] };
         // Removing nothing makes the plugin list the objects in its state.
         let unchanged = Edit::Remove(Vec::new());

@@ -22,7 +22,7 @@ use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::{Mode, Object, OperationId, ProjectId, Row, RowId};
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::authorise::{Effect, Purpose};
+use formwork_deploy::authorise::Purpose;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_deploy::shared::takeover::Takeover;
@@ -80,11 +80,8 @@ impl Formae {
             let project =
                 self.authoriser.project_to_write(principal, request.project_id.as_ref(), APPLY).await?;
             let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
-            let caller = &self
-                .pipeline
-                .authoriser
-                .authorise(principal, &project, purpose, Effect::Stack(request.stack.clone()).into())
-                .await?;
+            let caller =
+                &self.planner.authorise_stacks(principal, &project, purpose, [request.stack.clone()]).await?;
             check_project_exists(&self.services, &project).await?;
             let stack = known_stack(&self.services, &project, &request.stack).await?;
             self.pipeline.versions.follow([stack.id.clone()].into()).await?;

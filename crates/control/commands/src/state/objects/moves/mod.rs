@@ -98,8 +98,8 @@ impl State {
 
         // Authorise the source first. The destination can be parsed only once the plugin has described the
         // objects.
-        let effects = Effects::on_stacks([source.0.clone()]);
-        let caller = &self.pipeline.authoriser.authorise(principal, project, Purpose::Apply, effects).await?;
+        let caller =
+            &self.planner.authorise_stacks(principal, project, Purpose::Apply, [source.0.clone()]).await?;
         self.pipeline.locks.ensure_idle(caller, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
