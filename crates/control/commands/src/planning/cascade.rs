@@ -6,10 +6,10 @@ use super::inner_replacements::InnerReplacements;
 use super::targets::TargetReplacements;
 use super::{FormaPlanInput, FormaPlanner};
 use crate::records::from_rows::{Rows, ordering_references, rebuild_declaration};
-use crate::records::stacks::{StackDoc, StackRecord, name_of_stack};
+use crate::records::stacks::{StackDoc, StackRecord, name_of_stack, visible_name};
 use formwork_core_model::{
     Action, Desired, Diagnostic, Diagnostics, ErrorCode, Matching, Mode, OnFailure, Ownership, Path, Plan,
-    Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK, is_target_stack, stricter,
+    ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK, is_target_stack, stricter,
     target_stack,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE};
@@ -103,17 +103,20 @@ impl FormaPlanner {
         Ok(!reached.is_empty())
     }
 
-    /// Adds rows to `input` as they were last applied.
-    pub(crate) async fn add_following(
+    /// The input of a [narrow](FormaPlanInput::is_narrow) plan that has only these rows, as they were last applied.
+    pub(crate) async fn input_from_rows(
         &self,
         caller: &AuthorisedCaller,
-        input: &mut FormaPlanInput,
+        project: &ProjectId,
         rows: Vec<Row>,
-        on_failure: OnFailure,
-    ) -> Result<(), ControlError> {
+    ) -> Result<FormaPlanInput, ControlError> {
+        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
+        let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
         let dependents: Vec<Dependent> =
             rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
-        self.add_dependents(caller, input, &dependents, Rows::new(), on_failure).await
+        self.add_dependents(caller, &mut input, &dependents, Rows::new(), OnFailure::Continue).await?;
+        (input.rows, input.known) = self.stored_rows(&input).await?;
+        Ok(input)
     }
 
     /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
@@ -261,12 +264,8 @@ impl FormaPlanner {
                     continue;
                 }
                 let Some(row) = self.services.row(&referrer).await? else { continue };
-                let dependent = if caller.sees_row(&row).await? {
-                    let name = name_of_stack(&self.services, &row.stack).await?;
-                    format!("`{name}/{}`", row.label)
-                } else {
-                    HIDDEN_RESOURCE.to_owned()
-                };
+                let name = visible_name(&self.services, caller, &row).await?;
+                let dependent = name.as_deref().unwrap_or(HIDDEN_RESOURCE);
                 let message =
                     format!("This plan does not repair {dependent}, which may have been lost with `{label}`");
                 let warning = Diagnostic::warning(ErrorCode::DependentNotDeclared, Path::root(), message);

@@ -3,7 +3,7 @@
 
 use crate::formae::Formae;
 use crate::planning::generators::untracked::untracked_rows;
-use crate::records::stacks::name_of_stack;
+use crate::records::stacks::visible_name;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, ProjectId, Row};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_services::error::ControlError;
@@ -30,12 +30,8 @@ impl Formae {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut warnings = Vec::new();
         for user in self.lost_users(project, generator).await? {
-            let name = if caller.sees_row(&user).await? {
-                let stack = name_of_stack(&self.services, &user.stack).await?;
-                format!("`{stack}/{}`", user.label)
-            } else {
-                "A resource that you may not see".to_owned()
-            };
+            let name = visible_name(&self.services, caller, &user).await?;
+            let name = name.as_deref().unwrap_or("A resource that you may not see");
             let message =
                 format!("{name} has no object, so it does not get the new value of `{}`", generator.label);
             let warning = Diagnostic::warning(ErrorCode::SecretUnavailableDiagnostic, Path::root(), message);

@@ -14,7 +14,7 @@ use crate::start::{AppliedForma, show_or_start};
 use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Desired, ErrorCode, OnFailure, OperationKind, ProjectId, Row};
+use formwork_core_model::{ErrorCode, OperationKind, ProjectId, Row};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{AssessRequest, AssessedPlan, PlannedCommand};
 use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
@@ -29,7 +29,6 @@ use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use formwork_services::services::loaded;
 use futures_util::future::BoxFuture;
-use std::sync::Arc;
 
 /// The usual hint leads to the other environment, where the rotation is refused for this one.
 const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack changes its environment";
@@ -116,7 +115,7 @@ impl Formae {
             let caller =
                 &self.planner.authorise_stacks(principal, project, Purpose::Plan, [stack.to_owned()]).await?;
             let label = generator.label.clone();
-            let mut input = self.input_of(caller, project, generator).await?;
+            let mut input = self.planner.input_from_rows(caller, project, vec![generator]).await?;
             self.planner.add_due_rotations(caller, &mut input).await?;
             if !input.rotations.behind.is_empty() {
                 let behind = input.rotations.behind.clone();
@@ -167,22 +166,6 @@ impl Formae {
         Ok(generators.swap_remove(position))
     }
 
-    /// The inputs of a plan that has only a generator, as it was last applied.
-    async fn input_of(
-        &self,
-        caller: &AuthorisedCaller,
-        project: &ProjectId,
-        generator: Row,
-    ) -> Result<FormaPlanInput, ControlError> {
-        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
-        let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
-        self.planner.add_following(caller, &mut input, vec![generator], OnFailure::Continue).await?;
-        let (rows, known) = self.planner.stored_rows(&input).await?;
-        input.rows = rows;
-        input.known = known;
-        Ok(input)
-    }
-
     /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
     async fn prepare_rotation(
         &self,
@@ -195,7 +178,10 @@ impl Formae {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
         let warnings = Box::pin(self.lost_user_warnings(caller, project, &generator)).await?;
         let id = generator.id.clone();
-        let mut input = FormaPlanInput { is_narrow, ..self.input_of(caller, project, generator).await? };
+        let mut input = FormaPlanInput {
+            is_narrow,
+            ..self.planner.input_from_rows(caller, project, vec![generator]).await?
+        };
         input.provider_plan_cache =
             self.pipeline.provider_planner.provider_plan_cache(caller, request.options.plan_hash);
         self.planner.load(caller, &mut input).await?;

@@ -105,9 +105,7 @@ impl FormaPlanner {
         set_generations(input, &matched);
         if restore_texts(&self.services, input, &matched).await? {
             // The texts may refer to stacks that nothing else does.
-            let (rows, known) = self.stored_rows(input).await?;
-            input.rows = rows;
-            input.known = known;
+            (input.rows, input.known) = self.stored_rows(input).await?;
             matched = matched_rows(&input.request(self));
         }
         secret_only_stores::prepare(input, &self.services.catalog);

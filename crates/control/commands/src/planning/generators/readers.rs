@@ -6,7 +6,7 @@
 use super::secret_only_stores::publishes;
 use super::untracked::untracked_rows;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::stacks::name_of_stack;
+use crate::records::stacks::visible_name;
 use crate::records::values::has_leaf;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
@@ -105,7 +105,8 @@ pub(crate) async fn check_readers_follow(
         let generator = &reader.generator;
         let error = |message| Diagnostic::error(ErrorCode::DependentNotDeclared, Path::root(), message);
         if !reader.follows(plan) {
-            let name = name_for(planner, caller, &reader.row).await?;
+            let name = visible_name(&planner.services, caller, &reader.row).await?;
+            let name = name.as_deref().unwrap_or(HIDDEN_RESOURCE);
             let message = format!(
                 "A rotation of `{generator}` would not reach {name}, which reads its value from where it is stored"
             );
@@ -117,7 +118,8 @@ pub(crate) async fn check_readers_follow(
         }
         // Its string was applied before strings with values of data sources were stored.
         for taker in reader.takers.iter().filter(|taker| steps_of(plan, taker).next().is_none()) {
-            let name = name_for(planner, caller, taker).await?;
+            let name = visible_name(&planner.services, caller, taker).await?;
+            let name = name.as_deref().unwrap_or(HIDDEN_RESOURCE);
             let message = format!(
                 "A rotation of `{generator}` would not reach {name}, whose secret string cannot be built again"
             );
@@ -161,17 +163,6 @@ async fn opened_slots(planner: &FormaPlanner, row: &RowId) -> Result<Vec<Secret<
         opened.extend(serde_json::from_slice::<Json>(bytes.expose()).ok().map(Secret::new));
     }
     Ok(opened)
-}
-
-async fn name_for(
-    planner: &FormaPlanner,
-    caller: &AuthorisedCaller,
-    row: &Row,
-) -> Result<String, ControlError> {
-    if !caller.sees_row(row).await? {
-        return Ok(HIDDEN_RESOURCE.to_owned());
-    }
-    Ok(format!("`{}/{}`", name_of_stack(&planner.services, &row.stack).await?, row.label))
 }
 
 impl SecretReader {

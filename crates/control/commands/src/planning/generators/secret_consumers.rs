@@ -7,16 +7,13 @@ use super::{key_of_row, referent};
 use crate::planning::common::keyed_resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::draws_again;
-use formwork_core_model::{
-    Action, Catalog as _, Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same,
-};
+use formwork_core_model::{Action, Catalog as _, Plan, Planned, ProjectId, Row, RowId, same};
 use formwork_deploy::authorise::{AuthorisedCaller, each_ref};
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_planner::{Opinions, plan_with};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The rows that must get a new value, and that are not yet in the plan or its cascade.
 ///
@@ -74,13 +71,7 @@ impl FormaPlanner {
             return Ok(BTreeSet::new());
         }
         // Plan the users as they are stored, without reading or asking any provider.
-        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
-        let mut input = FormaPlanInput { is_narrow: true, ..FormaPlanInput::new(nothing) };
-        self.add_following(caller, &mut input, users.values().cloned().collect(), OnFailure::Continue)
-            .await?;
-        let (rows, known) = self.stored_rows(&input).await?;
-        input.rows = rows;
-        input.known = known;
+        let mut input = self.input_from_rows(caller, project, users.values().cloned().collect()).await?;
         self.prepare_generated(&mut input).await?;
         let opinions = Opinions { trusted: users.keys().cloned().collect(), ..Opinions::default() };
         let round = plan_with(&input.request(self), &opinions);

@@ -29,6 +29,7 @@ use formwork_core_model::{
     ProjectId, Row, RowId, RowRef, StackId, Step, TARGET_STACK, Timestamp, TypeName, digest_of,
     is_target_stack,
 };
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_engine::progress::Phase;
 use formwork_engine::{Ending, progress};
 use formwork_forma_model::{Forma, Safeguards, SourceInputs, Stack, is_forma_stack, stack_id};
@@ -553,6 +554,18 @@ pub(crate) async fn name_of_stack(services: &Services, stack: &StackId) -> Resul
     let member = if record.type_name == STACK { "label" } else { "name" };
     let name = record.names().stack().ok_or_else(|| UnreadableRecord::at(&record, member))?;
     Ok(name.to_owned())
+}
+
+/// `STACK/LABEL` in backticks, for a message; `None` if the caller may not see the row.
+pub(crate) async fn visible_name(
+    services: &Services,
+    caller: &AuthorisedCaller,
+    row: &Row,
+) -> Result<Option<String>, ControlError> {
+    if !caller.sees_row(row).await? {
+        return Ok(None);
+    }
+    Ok(Some(format!("`{}/{}`", name_of_stack(services, &row.stack).await?, row.label)))
 }
 
 /// The number of live rows in each of some stacks, from the index of targets. A stack is left out if only its rows can tell,
