@@ -4,11 +4,12 @@
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
 use super::ApplyForma;
+use crate::records::values::referred_path;
 use formwork_core_model::group::{destroyed_objects, inner_addresses, is_root};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, ObjectAction, Observation, Path, Plan,
-    Planned, PlannedLeaf, Ref, RefPath, RefTarget, ResourceKind, Row, RowId, RowRef, Secret, Step, Stored,
-    Tree, mask, report,
+    Planned, PlannedLeaf, Ref, RefTarget, ResourceKind, Row, RowId, RowRef, Secret, Step, Stored, Tree, mask,
+    report,
 };
 use formwork_deploy::authorise::each_ref;
 use formwork_deploy::pipeline::Pipeline;
@@ -275,11 +276,7 @@ impl Positions {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
         let stack = stack.as_ref().map_or(own_stack, |key| &*key.name);
         let type_name = type_name.as_ref().map(ToString::to_string);
-        let path = match &reference.path {
-            RefPath::NativeId => Path::root(),
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::root().key(name.clone()),
-        };
+        let path = referred_path(reference).unwrap_or_default();
         Some((self.find(stack, label.as_str(), type_name.as_deref())?, path))
     }
 }

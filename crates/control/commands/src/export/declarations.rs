@@ -2,14 +2,16 @@
 //!
 //! A snapshot is the input of an exporter.
 
+use crate::records::from_rows::declared_parts;
 use crate::records::stacks::outputs::{StackRows, row_of};
+use crate::records::values::referred_path;
 use formwork_core_model::{
-    Expr, ExprLeaf, Function, Json, Operand, Part, Path, Ref, RefPath, RefTarget, Row, Secret, SecretSlots,
-    Stored, StoredLeaf, Term, Visibility,
+    Expr, ExprLeaf, Function, Json, Operand, Part, Ref, RefTarget, Row, Secret, SecretSlots, Stored,
+    StoredLeaf, Term, Visibility,
 };
 use formwork_engine_core::shown_by;
 use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Reference, unsealed};
-use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
+use formwork_forma_model::extract::{Observed, ObservedLeaf};
 use formwork_planner::referred_operand;
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -49,11 +51,7 @@ impl ReferenceResolver {
         Reference {
             name: reference.to_string(),
             resource,
-            path: match &reference.path {
-                RefPath::NativeId => None,
-                RefPath::Property(path) => Some(path.clone()),
-                RefPath::Output(name) => Some(Path::root().key(name.clone())),
-            },
+            path: referred_path(reference),
             json: reference.json.clone(),
             is_secret: is_opaque || is_hidden,
             value: shown.map(Secret::new).or_else(|| self.revealed.get(reference).cloned()),
@@ -169,12 +167,4 @@ fn with_texts(term: Term, parts: &[Part]) -> Term {
         }
         literal @ Term::Literal(_) => literal,
     }
-}
-
-fn declared_parts(parts: &[ObservedPart]) -> Vec<Part> {
-    let declared = |part: &ObservedPart| match part {
-        ObservedPart::Text(text) => Part::Text(text.clone()),
-        ObservedPart::Reference(to) => Part::Ref(to.clone()),
-    };
-    parts.iter().map(declared).collect()
 }

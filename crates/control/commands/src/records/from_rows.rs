@@ -177,25 +177,29 @@ pub async fn properties_of<'r>(
 /// Converts a stored value back to a declaration. A secret keeps its previous value; that the plaintext is
 /// unavailable matters only if it has to be sent.
 pub fn expression(value: &Observed) -> Expr {
-    let part = |part: &ObservedPart| match part {
-        ObservedPart::Text(text) => Part::Text(text.clone()),
-        ObservedPart::Reference(to) => Part::Ref(to.clone()),
-    };
     let Ok(declared) = value.try_map(&mut |_, leaf| {
         Ok::<_, Infallible>(Some(Expr::Leaf(match leaf {
             ObservedLeaf::Reference { to, gave: Some(_) } => ExprLeaf::Ref(to.clone()),
             ObservedLeaf::Reference { to, gave: None } => {
                 ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..to.clone() })
             }
-            ObservedLeaf::Template { parts, .. } => ExprLeaf::Template(parts.iter().map(part).collect()),
+            ObservedLeaf::Template { parts, .. } => ExprLeaf::Template(declared_parts(parts)),
             ObservedLeaf::Formula { formula, parts, .. } => {
-                ExprLeaf::Formula(formula.clone(), parts.iter().map(part).collect())
+                ExprLeaf::Formula(formula.clone(), declared_parts(parts))
             }
             ObservedLeaf::Secret => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
             ObservedLeaf::Once(inner) => ExprLeaf::Once(Box::new(expression(inner))),
         })))
     });
     declared.unwrap_or_else(Expr::empty_object)
+}
+
+pub(crate) fn declared_parts(parts: &[ObservedPart]) -> Vec<Part> {
+    let declared = |part: &ObservedPart| match part {
+        ObservedPart::Text(text) => Part::Text(text.clone()),
+        ObservedPart::Reference(to) => Part::Ref(to.clone()),
+    };
+    parts.iter().map(declared).collect()
 }
 
 /// A row's rebuilt properties, with the sent value for each reference to a resource that the row does not depend on. A

@@ -10,10 +10,10 @@ use super::{DataLookups, LookUp, WantedOutputs};
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::values::references;
+use crate::records::values::{references, referred_path};
 use async_trait::async_trait;
 use formwork_core_model::{
-    Action, ErrorCode, Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, sha256_hex,
+    Action, ErrorCode, Json, Plan, ProjectId, Ref, RefTarget, Secret, Segment, Step, sha256_hex,
 };
 use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_deploy::authorise::Purpose;
@@ -317,14 +317,8 @@ fn refers_to(reference: &Ref, resource: &Resource) -> bool {
 
 /// The attribute that a reference reads; `None` if it depends on all of them.
 fn attribute(reference: &Ref) -> Option<String> {
-    match &reference.path {
-        RefPath::Output(name) => Some(name.to_string()),
-        RefPath::Property(path) => match path.segments().first()? {
-            Segment::Key(name) => Some(name.to_string()),
-            Segment::Index(_) => None,
-        },
-        RefPath::NativeId => None,
-    }
+    let path = referred_path(reference)?;
+    if let Segment::Key(name) = path.segments().first()? { Some(name.to_string()) } else { None }
 }
 
 /// A resource's target as a lookup names it: by its declaration, or else by its label.

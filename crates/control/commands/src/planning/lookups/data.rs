@@ -7,7 +7,7 @@ use crate::planning::targets::target_replacements;
 use crate::planning::validate::check_valid;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::lookups::was_applied;
-use crate::records::values::references;
+use crate::records::values::{means, references};
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
@@ -291,13 +291,8 @@ fn check_references_exist(
 ) -> Result<(), ControlError> {
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     for reference in resources.flat_map(|resource| references(&resource.properties)) {
-        let RefTarget::Resource { stack: Some(key), type_name, label } = &reference.to else { continue };
-        let stack = stack_id(&key.project, &key.name);
-        let is_referred = |row: &Row| {
-            row.stack == stack
-                && row.label == *label
-                && type_name.as_ref().is_none_or(|name| *name == row.type_name)
-        };
+        let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
+        let is_referred = |row: &Row| means(&reference, &row.stack, &row.type_name, &row.label);
         if !rows.iter().any(|row| is_referred(row) && row.current.is_some()) {
             let why = format!("it depends on `{}/{label}`, which is not created yet", key.name);
             return Err(too_early(asked, &why, USE_A_REFERENCE));

@@ -7,10 +7,10 @@
 use super::StackDoc;
 use super::outputs::{public_declaration, with_references};
 use super::settings::SettingChange;
-use crate::records::values::references;
-use formwork_core_model::{Expr, ExprLeaf, Json, Ref, RefTarget, StackId, Step, same};
+use crate::records::values::{means, references};
+use formwork_core_model::{Expr, ExprLeaf, Json, Ref, StackId, Step, same};
 use formwork_engine::Ending;
-use formwork_forma_model::{Forma, stack_id, wire};
+use formwork_forma_model::{Forma, wire};
 
 /// Marks the outputs that an apply adds. Those that it declares again while they are unconfirmed are taken out of
 /// `before`, so that its plan lists them and runs even if nothing else is left to do.
@@ -76,13 +76,7 @@ fn changes_only_references(old: Option<&Expr>, new: &Expr) -> bool {
 
 /// Whether the ending operation has done all that it was to write to the resource that a reference names.
 fn is_applied(reference: &Ref, ending: &Ending<'_>) -> bool {
-    let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return true };
-    let stack = stack_id(&ending.plan.project, &stack.name);
-    let writes_it = |step: &&Step| {
-        step.label == *label
-            && step.stack == stack
-            && type_name.as_ref().is_none_or(|name| *name == step.type_name)
-            && !step.deletes_object()
-    };
+    let writes_it =
+        |step: &&Step| means(reference, &step.stack, &step.type_name, &step.label) && !step.deletes_object();
     ending.plan.steps.iter().filter(writes_it).all(|step| ending.has_applied(step))
 }

@@ -2,10 +2,10 @@
 
 use crate::records::from_rows::expression;
 use crate::records::stacks::outputs::resolved;
-use crate::records::values::references;
+use crate::records::values::{references, referred_path};
 use formwork_core_model::{
-    Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefPath, RefTarget, Row, Segment,
-    StackId, Stored, Visibility, digest_of, digest_of_part, same, secret_digest_at,
+    Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefTarget, Row, Segment, StackId, Stored,
+    Visibility, digest_of, digest_of_part, same, secret_digest_at,
 };
 use formwork_engine_core::shown_by;
 use formwork_forma_model::extract::{Observed, ObservedLeaf};
@@ -82,7 +82,7 @@ fn secret_digests(row: &Row, reference: &Ref, key: &InstanceKey) -> Vec<Digest> 
     if let Operand::Known(value) = clear_value(row, reference) {
         digests.push(digest_of(key, &value));
     }
-    if let Some((object, path)) = row.current.as_ref().zip(property(reference)) {
+    if let Some((object, path)) = row.current.as_ref().zip(referred_path(reference)) {
         let wholes =
             secret_digest_at(&object.echo, &path, key).into_iter().chain(row.secret_fingerprint(key, &path));
         let part = reference.json.as_ref();
@@ -109,18 +109,9 @@ pub(super) fn named_stack(reference: &Ref) -> Option<StackId> {
     Some(stack_id(&stack.project, &stack.name))
 }
 
-/// The path that a reference names among the properties; `None` for the native id.
-pub(super) fn property(reference: &Ref) -> Option<Path> {
-    match &reference.path {
-        RefPath::NativeId => None,
-        RefPath::Property(path) => Some(path.clone()),
-        RefPath::Output(name) => Some(Path::root().key(name.clone())),
-    }
-}
-
 /// A referenced value of a row, as messages name it.
 pub(super) fn value_name(row: &Row, reference: &Ref) -> String {
-    property(reference).map_or_else(|| row.label.to_string(), |path| format!("{}.{path}", row.label))
+    referred_path(reference).map_or_else(|| row.label.to_string(), |path| format!("{}.{path}", row.label))
 }
 
 /// Whether one path lies at or below the other. A reference spells the index of a list as a key.

@@ -2,14 +2,14 @@
 
 use super::outputs::{DeclaredOutputs, OutputValue, PresentOutputs, present_operand, used_value};
 use super::planned::{NewValue, new_value};
-use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
+use super::references::{SentValue, is_bound, sent_values, value_name};
 use crate::records::stacks::outputs::StackRows;
 use crate::records::stacks::settings::SettingChange;
 use crate::records::stacks::{STACK, StackDoc, stacks_with};
-use crate::records::values::has_leaf;
+use crate::records::values::{has_leaf, means};
 use formwork_core_model::{
-    Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, RefTarget, Row, RowId,
-    RowRef, StackId, Step, StoredLeaf, is_target_stack,
+    Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, Row, RowId, RowRef,
+    StackId, Step, StoredLeaf, is_target_stack,
 };
 use formwork_deploy::shared::steps::deletes_for_good;
 use formwork_engine_core::{resolve_outputs, shown_by};
@@ -307,13 +307,8 @@ impl UserFinder<'_> {
 
     /// The steps of the resource that a reference in an output names, each with its row if that exists.
     fn steps_named<'r>(&self, reference: &Ref, rows: &'r StackRows) -> Vec<(&Step, Option<&'r Row>)> {
-        let RefTarget::Resource { type_name, label, .. } = &reference.to else { return Vec::new() };
-        let stack = named_stack(reference);
-        let named = self.plan.steps.iter().filter(|step| {
-            step.label == *label
-                && Some(&step.stack) == stack.as_ref()
-                && type_name.as_ref().is_none_or(|name| *name == step.type_name)
-        });
+        let named =
+            self.plan.steps.iter().filter(|step| means(reference, &step.stack, &step.type_name, &step.label));
         let row = |step: &Step| rows.values().flatten().find(|row| Some(&row.id) == step.row.existing());
         named.map(|step| (step, row(step))).collect()
     }
