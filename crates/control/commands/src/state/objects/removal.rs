@@ -1,15 +1,16 @@
 //! `state rm CALL/ADDRESS`: stops managing single objects of a group.
 
-use super::steps::{EditedRow, edited_group, without_target};
+use super::steps::{EditedRow, edited_group};
 use super::{NamedObjects, check_answer, settled_object};
 use crate::formae::State;
 use crate::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
-use formwork_core_model::{EditRole, Patch, RowId};
+use formwork_core_model::{EditRole, Failure, Object, Patch, ProjectId, Row, RowId};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_engine::EditQuestion;
+use formwork_deploy::shared::provisional_rows::provisional_row;
+use formwork_engine::{EditAnswer, EditQuestion};
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
@@ -29,15 +30,11 @@ impl State {
             by_group.entry(&group.1.id).or_insert((*group, Vec::new())).1.push(address.to_string());
         }
         let project = prepared.plan.project.clone();
-        let context = EditContext { caller, project: &project, targets: &[] };
         for (listed, addresses) in by_group.into_values() {
             let (stack, row) = listed;
             self.pipeline.locks.ensure_idle(caller, &row.stack).await?;
             let group = settled_object(listed)?;
-            let edit = Edit::Remove(addresses);
-            let question = EditQuestion { edit: &edit, row: Some(row), parcel: None };
-            let answer =
-                self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
+            let answer = self.ask_to_remove(caller, &project, row, group, addresses).await?;
             let answer = check_answer(&format!("Cannot remove objects of `{}`", row.label), answer)?;
 
             let cause = format!(
@@ -52,5 +49,21 @@ impl State {
             edited.add_to(prepared, &self.services.catalog).patch = Patch::Final(patch.collect());
         }
         Ok(())
+    }
+
+    /// Asks the plugin of a row's `group` for its state without some objects. That needs no target.
+    pub(super) async fn ask_to_remove(
+        &self,
+        caller: &AuthorisedCaller,
+        project: &ProjectId,
+        row: &Row,
+        group: &Object,
+        addresses: Vec<String>,
+    ) -> Result<Result<EditAnswer, Failure>, ControlError> {
+        let context = EditContext { caller, project, targets: &[] };
+        let question = EditQuestion { edit: &Edit::Remove(addresses), row: Some(row), parcel: None };
+        let id = group.native_id.clone();
+        let asked = provisional_row(row.id.clone(), &row.stack, &row.type_name, &row.label, &"".into(), id);
+        self.pipeline.importer.edit_group(context, asked, question).await
     }
 }

@@ -1,17 +1,14 @@
 //! `state show CALL/ADDRESS`: shows one object of a group.
 
-use super::steps::without_target;
 use super::{NamedObjects, StateObject};
 use crate::formae::State;
 use crate::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_core_model::group::{Edit, inner_addresses};
+use formwork_core_model::group::inner_addresses;
 use formwork_core_model::{ErrorCode, NativeId, ProjectId, Stored};
 use formwork_deploy::authorise::Purpose;
-use formwork_deploy::import::group_edits::EditContext;
 use formwork_deploy::shared::secrets::attributes::with_omitted_secrets;
-use formwork_engine::EditQuestion;
 use formwork_identity::Principal;
 use formwork_rules::{ObjectAddress, shell_word};
 use formwork_services::error::ControlError;
@@ -42,12 +39,8 @@ impl State {
         let Some(group) = row.current.as_ref() else { return Ok(()) };
         let caller =
             &self.planner.authorise_stacks(principal, project, Purpose::Plan, [stack.clone()]).await?;
-        let context = EditContext { caller, project, targets: &[] };
         // Removing nothing makes the plugin list the objects in its state.
-        let unchanged = Edit::Remove(Vec::new());
-        let question = EditQuestion { edit: &unchanged, row: Some(row), parcel: None };
-        let answer =
-            self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
+        let answer = self.ask_to_remove(caller, project, row, group, Vec::new()).await?;
         // While a run or its doubts are open, the stored response is all that is known.
         if let Some((group, answer)) = listed.1.current.as_mut().zip(answer.ok()) {
             group.echo = answer.properties;

@@ -1,14 +1,12 @@
 //! Turns the answers of a group's plugin into the steps of a plan. No I/O.
 
 use crate::records::stacks::settings::planned_stack;
-use crate::state::ListedRow;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::BASELINE;
 use formwork_core_model::{
     Cause, EditRole, ErrorCode, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored,
 };
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::provisional_rows::provisional_row;
 use formwork_engine::EditAnswer;
 use formwork_planner::{RowEdit, add_edit};
 use formwork_plugin::Private;
@@ -65,18 +63,6 @@ impl<'a> EditedRow<'a> {
         }
         step
     }
-}
-
-/// A provisional row for a stored group, for an edit that needs no target.
-pub(super) fn without_target((_, row): &ListedRow, group: &Object) -> Row {
-    provisional_row(
-        row.id.clone(),
-        &row.stack,
-        &row.type_name,
-        &row.label,
-        &"".into(),
-        group.native_id.clone(),
-    )
 }
 
 /// The [`BASELINE`] of a group's objects after an edit, under their new addresses.
