@@ -2,9 +2,9 @@
 //! only the stacks that a forma names.
 
 use super::stacks::{known_stack, visible_stacks};
-use formwork_access::authorise;
+use crate::records::stacks::may_any;
 use formwork_access::operations::{is_of_formae, may_know};
-use formwork_access::stacks::{APPLY, DESTROY, LIST, PLAN, stack_request};
+use formwork_access::stacks::{APPLY, DESTROY, LIST, PLAN};
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, OperationKind, OperationRecord, OperationStatus, ProjectId, Suggest,
 };
@@ -37,9 +37,7 @@ pub async fn check_named_stacks(
     for label in query.literals("stack") {
         let is_seen = match used {
             QueryUse::Destroy => true,
-            QueryUse::Read(principal) => [LIST, PLAN]
-                .iter()
-                .any(|action| authorise::may(principal, &stack_request(action, project, label))),
+            QueryUse::Read(principal) => may_any(principal, &[LIST, PLAN], project, label),
         };
         // A name with `$` is Formwork's own, such as that of the unmanaged objects.
         if label.starts_with('$') || is_seen && known_stack(services, project, label).await?.record.is_some()
@@ -63,11 +61,7 @@ pub async fn check_named_stacks(
 
 /// The names in a query under which the caller may see no stack. A destroy is refused for them whether or not they exist.
 pub(crate) fn hidden_names(principal: &Principal, project: &ProjectId, query: &Query) -> Vec<String> {
-    let is_seen = |label: &str| {
-        [LIST, PLAN, APPLY, DESTROY]
-            .iter()
-            .any(|action| authorise::may(principal, &stack_request(action, project, label)))
-    };
+    let is_seen = |label: &str| may_any(principal, &[LIST, PLAN, APPLY, DESTROY], project, label);
     query
         .literals("stack")
         .into_iter()

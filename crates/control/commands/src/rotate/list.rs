@@ -3,9 +3,9 @@
 use super::Rotate;
 use crate::formae::Formae;
 use crate::planning::generators::obstacles::Obstacle;
-use crate::records::stacks::{StackRecord, name_of_stack, visible_stacks};
+use crate::records::stacks::{StackRecord, may_any, name_of_stack, visible_stacks};
 use formwork_access::authorise;
-use formwork_access::stacks::{APPLY, PLAN, stack_request};
+use formwork_access::stacks::{APPLY, PLAN};
 use formwork_core_model::generator::{generation, is_generator};
 use formwork_core_model::{ProjectId, Row, TARGET_STACK, Timestamp, TypeName};
 use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
@@ -194,12 +194,8 @@ impl ListedGenerator {
 
     /// Asked beforehand, so that a list leaves no denial in the audit log.
     fn may_be_planned_by(&self, principal: &Principal, project: &ProjectId) -> bool {
-        let may_plan = |stack: &String| {
-            stack == TARGET_STACK
-                || [PLAN, APPLY]
-                    .into_iter()
-                    .any(|action| authorise::may(principal, &stack_request(action, project, stack)))
-        };
+        let may_plan =
+            |stack: &String| stack == TARGET_STACK || may_any(principal, &[PLAN, APPLY], project, stack);
         self.hidden_users == 0 && may_plan(&self.stack) && self.users.iter().all(|user| may_plan(&user.stack))
     }
 }

@@ -5,7 +5,7 @@ use crate::records::stacks::outputs::{
     StackOutputs, StackRows, load_referred, load_stack, refers_to_secret, resolved, row_of, shown,
 };
 use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
-use crate::records::stacks::{known_stack, visible_stacks};
+use crate::records::stacks::{known_stack, may_any, visible_stacks};
 use crate::records::values::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
@@ -51,10 +51,7 @@ impl State {
                 .ok_or_else(|| ControlError::not_found("Stack", stack))?;
             let mut outputs = ReadableOutputs { public: found.values, secret: IndexMap::new() };
             // Such a caller has asked for no secret, so the audit log gets no denial.
-            if ![APPLY, READ_SECRETS]
-                .iter()
-                .any(|action| authorise::may(principal, &stack_request(action, project, stack)))
-            {
+            if !may_any(principal, &[APPLY, READ_SECRETS], project, stack) {
                 return Ok(outputs);
             }
             for name in found.secret {

@@ -545,6 +545,11 @@ pub async fn visible_stacks(
     listable(principal, project, stacks, &query.only(field).unwrap_or_default())
 }
 
+/// Whether the caller has one of some actions on a stack. The audit log gets no denial.
+pub(crate) fn may_any(principal: &Principal, actions: &[&str], project: &ProjectId, stack: &str) -> bool {
+    actions.iter().any(|action| authorise::may(principal, &stack_request(action, project, stack)))
+}
+
 /// The label of a stack or the name of a formation; the id if it has no record.
 pub(crate) async fn name_of_stack(services: &Services, stack: &StackId) -> Result<String, ControlError> {
     if is_target_stack(stack) {

@@ -3,9 +3,9 @@
 
 use super::outputs::{PresentOutputs, looked_up_names, used_value};
 use super::references::{SentValue, is_bound, named_stack, sent_values, value_name};
-use crate::records::stacks::StackDoc;
+use crate::records::stacks::{StackDoc, may_any};
 use formwork_access::authorise::{self, AccessRequest};
-use formwork_access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
+use formwork_access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN};
 use formwork_core_model::{InstanceKey, ProjectId, Ref, Row, RowId, StackId, digest_of, is_target_stack};
 use formwork_forma_model::{LookupKind, is_forma_stack};
 use formwork_iam::Srn;
@@ -42,8 +42,7 @@ impl ChangedUpstream {
                     &AccessRequest::new("formations:GetFormation", project, any),
                 );
             }
-            let may = |action| authorise::may(principal, &stack_request(action, project, name));
-            [LIST, PLAN, APPLY, DESTROY].into_iter().any(may)
+            may_any(principal, &[LIST, PLAN, APPLY, DESTROY], project, name)
         };
         if self.name.as_ref().is_some_and(is_visible) {
             return self;
