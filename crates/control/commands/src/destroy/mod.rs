@@ -7,7 +7,7 @@ mod empty_stacks;
 pub mod saved_destroy;
 
 use crate::formae::Formae;
-use crate::planning::common::{lower_forma, unusable_types};
+use crate::planning::common::{lower_forma, resource_of_step, unusable_types};
 use crate::planning::left_behind::{FormaRun, left_by_destroy, left_resources};
 use crate::planning::notes::notes;
 use crate::planning::only::OnlySelection;
@@ -351,12 +351,7 @@ impl FrontEndChecks for DestroyChecks<'_> {
     ) -> Result<(), ControlError> {
         if let DestroySelector::Declared(forma) = self.what {
             check_declared_protection(context.prepared, |step| {
-                let declared = forma.resources.iter().find(|resource| {
-                    resource.label == step.label
-                        && resource.type_name == step.type_name
-                        && stack_id(&context.plan.project, &resource.stack) == step.stack
-                });
-                declared.map(|resource| &resource.properties)
+                resource_of_step(forma, context.plan, step).map(|resource| &resource.properties)
             })?;
         }
         assessment.warn(self.warnings.iter().cloned());

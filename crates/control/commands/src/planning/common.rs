@@ -7,7 +7,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::steps::ResourceKey;
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::{DesireRequest, Forma, Resource, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, MoveFacts, PlanOutput, PlanRequest, Skips, plan};
 use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
@@ -88,4 +88,11 @@ pub(crate) fn keyed_resources(desired: &Desired) -> impl Iterator<Item = (Resour
     desired.stacks.iter().flat_map(|stack| {
         stack.resources.iter().map(|resource| (key_of_resource(&stack.id, resource), resource))
     })
+}
+
+/// The resource of a forma that a step of its plan is about.
+pub(crate) fn resource_of_step<'f>(forma: &'f Forma, plan: &Plan, step: &Step) -> Option<&'f Resource> {
+    let mut named =
+        forma.resources.iter().filter(|own| own.label == step.label && own.type_name == step.type_name);
+    named.find(|own| stack_id(&plan.project, &own.stack) == step.stack)
 }

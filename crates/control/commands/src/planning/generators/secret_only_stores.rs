@@ -13,9 +13,7 @@ use formwork_services::types::catalog::TypeCatalog;
 
 /// Whether a resource's own object is a secret-only store. Its declaration takes precedence over its type.
 pub(crate) fn is_secret_only(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
-    let declared = Annotations::from_metadata(metadata)
-        .holds_only_secret
-        .and_then(|secret_only_stores| secret_only_stores.includes(None));
+    let declared = declared_secret_only(metadata, None);
     let is_replaceable = catalog
         .get(type_name)
         .is_some_and(|rules| !matches!(rules.capabilities().on_immutable, ImmutableRule::Refuse { .. }));
@@ -24,18 +22,19 @@ pub(crate) fn is_secret_only(type_name: &TypeName, metadata: &Metadata, catalog:
 
 /// Whether the object at an address in a group is a secret-only store.
 pub(crate) fn is_inner_secret_only(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
-    let declared = Annotations::from_metadata(metadata)
-        .holds_only_secret
-        .and_then(|secret_only_stores| secret_only_stores.includes(Some(address)));
+    let declared = declared_secret_only(metadata, Some(address));
     declared.unwrap_or_else(|| catalog.hints().holds_only_secret(type_in(address)))
 }
 
 /// Whether an object stores secrets for clients, and checks no login. Its declaration takes precedence over its type.
 pub(super) fn publishes(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
-    let declared = Annotations::from_metadata(metadata)
-        .holds_only_secret
-        .and_then(|secret_only_stores| secret_only_stores.includes(None));
+    let declared = declared_secret_only(metadata, None);
     declared.unwrap_or_else(|| catalog.hints().stores_secrets(type_name))
+}
+
+/// What `holdsOnlySecret` says of a resource's own object, or of the one at an address in it.
+fn declared_secret_only(metadata: &Metadata, address: Option<&str>) -> Option<bool> {
+    Annotations::from_metadata(metadata).holds_only_secret?.includes(address)
 }
 
 /// Marks the resources that publish secrets. Gives each secret-only store of a generated value the order of its replacement, and notes those

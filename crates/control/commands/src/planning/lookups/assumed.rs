@@ -7,6 +7,7 @@
 use super::answers::has_changed;
 use super::outputs::{formation_outputs, stack_outputs};
 use super::{DataLookups, LookUp, WantedOutputs};
+use crate::planning::common::resource_of_step;
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
@@ -274,13 +275,7 @@ fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) 
     if sources.is_empty() {
         return Vec::new();
     }
-    let declaration = |step: &Step| {
-        forma.resources.iter().find(|resource| {
-            resource.label == step.label
-                && resource.type_name == step.type_name
-                && stack_id(&plan.project, &resource.stack) == step.stack
-        })
-    };
+    let declaration = |step: &Step| resource_of_step(forma, plan, step);
     let mut used = Vec::new();
     for step in steps {
         if step.is_target() {
