@@ -76,13 +76,8 @@ impl Writer<'_> {
         let call =
             Call { resource, name, target: &object.target, module, place: place_of(&checksum), directory };
         body.leading.extend(self.passed_providers(&call)?);
-        let mut owner = EnclosingBlock {
-            address: address.clone(),
-            name: name.to_owned(),
-            references: resource.references.clone(),
-            is_call: true,
-            ..EnclosingBlock::default()
-        };
+        let mut owner =
+            EnclosingBlock { is_call: true, ..EnclosingBlock::new(&address, name, &resource.references) };
         self.inputs(&mut owner, resource, &stored.properties, &mut body);
         // `depends_on` defers a module's data sources, so it has only the declared dependencies.
         let implied = resource.references.iter().copied().collect();

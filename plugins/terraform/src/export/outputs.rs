@@ -24,11 +24,7 @@ impl Writer<'_> {
             if name != *label {
                 self.notes.push(format!("the output `{label}` is named `{name}`"));
             }
-            let mut owner = EnclosingBlock {
-                address: format!("output.{name}"),
-                name: name.clone(),
-                ..EnclosingBlock::default()
-            };
+            let mut owner = EnclosingBlock::new(&format!("output.{name}"), &name, &[]);
             let slot = Slot::untyped(Path::of(["value"]), &Json::Null);
             let written = self.value(&mut owner, declared, &slot).with_certain_type();
             let is_sensitive = written.is_marked();

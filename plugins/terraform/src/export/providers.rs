@@ -198,11 +198,7 @@ impl Writer<'_> {
             let block = with_credentials_marked(&catalog.providers[*provider].block);
             let alias = alias.as_deref().map(|alias| ("alias".to_owned(), Expression::text(alias)));
             let declared = declared.clone();
-            let mut owner = EnclosingBlock {
-                address: format!("provider {address}"),
-                name: address,
-                ..EnclosingBlock::default()
-            };
+            let mut owner = EnclosingBlock::new(&format!("provider {address}"), &address, &[]);
             let mut body =
                 self.body(&mut owner, &Object::root(&block, &declared, &Json::Null), &mut BTreeSet::new());
             body.leading.extend(alias);

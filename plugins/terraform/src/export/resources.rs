@@ -50,12 +50,7 @@ impl Writer<'_> {
         }
         self.follow_moved_directories(resource, &mut stored.state);
         let (value, kind) = concrete(&stored.state, &block.value_type());
-        let mut owner = EnclosingBlock {
-            address: address.clone(),
-            name: name.to_owned(),
-            references: resource.references.clone(),
-            ..EnclosingBlock::default()
-        };
+        let mut owner = EnclosingBlock::new(&address, name, &resource.references);
         let mut declared_marks = BTreeSet::new();
         let mut body =
             self.body(&mut owner, &Object::root(block, &resource.declaration, &value), &mut declared_marks);

@@ -36,6 +36,17 @@ pub(super) struct EnclosingBlock {
     pub(super) strings: Vec<(Path, String)>,
 }
 
+impl EnclosingBlock {
+    pub(super) fn new(address: &str, name: &str, references: &[usize]) -> Self {
+        Self {
+            address: address.to_owned(),
+            name: name.to_owned(),
+            references: references.to_vec(),
+            ..Self::default()
+        }
+    }
+}
+
 /// The place of a value in its block.
 #[derive(Clone)]
 pub(super) struct Slot<'s> {
@@ -259,12 +270,7 @@ impl Writer<'_> {
             && !references.is_empty()
             && value.as_ref().is_some_and(Json::is_string)
         {
-            let mut document = EnclosingBlock {
-                address: owner.address.clone(),
-                name: owner.name.clone(),
-                references,
-                ..EnclosingBlock::default()
-            };
+            let mut document = EnclosingBlock::new(&owner.address, &owner.name, &references);
             return self.secret_text(&mut document, value, slot);
         }
         self.note_frozen(owner, &slot.path);

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The change of one value, with its secrets.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub(super) struct Change {
     path: Path,
@@ -47,19 +47,7 @@ pub(super) struct Change {
 
 impl Change {
     pub(super) fn new(path: Path, before: Json, after: Json) -> Self {
-        Self {
-            path,
-            before,
-            after,
-            is_unknown: false,
-            is_secret: false,
-            is_set: false,
-            parts: Vec::new(),
-            elements: Vec::new(),
-            masked: None,
-            secret_marks: Json::Null,
-            brings_secret: false,
-        }
+        Self { path, before, after, ..Self::default() }
     }
 
     /// Whether it only replaces null or empty values with others, at any depth.

@@ -37,7 +37,7 @@ pub(super) struct Output {
 }
 
 /// The private bytes. All of it is secret.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct CallState {
     format: u32,
     /// The state as the program wrote it; empty before the first run.
@@ -132,35 +132,9 @@ impl CallState {
     pub(super) fn new() -> Self {
         Self {
             format: FORMAT,
-            state: String::new(),
-            outputs: BTreeMap::new(),
-            output_types: BTreeMap::new(),
-            call: None,
-            attempted_secrets: Vec::new(),
-            places: BTreeMap::new(),
-            directory: None,
             run: hex(&random_bytes::<16>()),
-            saves: 0,
-            unsaved: BTreeMap::new(),
-            pending: BTreeSet::new(),
-            attempted: None,
-            kept_on_destroy: BTreeSet::new(),
-            edited: BTreeSet::new(),
-            providers: BTreeMap::new(),
-            files: BTreeMap::new(),
-            read_arguments: BTreeMap::new(),
-            has_attempted_sent_code: false,
-            variable_secrets: Vec::new(),
-            whole_secrets: Vec::new(),
-            secret_numbers: Vec::new(),
-            caller_secrets: BTreeSet::new(),
-            public_texts: Vec::new(),
-            code: None,
-            summary: None,
-            partial_run: None,
-            imported_serial: None,
-            type_outputs: BTreeMap::new(),
             salt: hex(&random_bytes::<32>()),
+            ..Self::default()
         }
     }
 

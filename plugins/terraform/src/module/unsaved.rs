@@ -8,6 +8,7 @@ use formwork_model::module_call::is_state_only;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The creates and imports of one run.
+#[derive(Default)]
 pub(super) struct Creates {
     /// The objects before the run, and in its latest state.
     before: BTreeMap<String, Json>,
@@ -33,15 +34,7 @@ impl Creates {
     ) -> Self {
         planned.retain(|address| !is_state_only(address));
         let before = stored.attributes();
-        Self {
-            saved: before.clone(),
-            before,
-            planned,
-            begun: BTreeMap::new(),
-            adopted,
-            changed: BTreeMap::new(),
-            starts: 0,
-        }
+        Self { saved: before.clone(), before, planned, adopted, ..Self::default() }
     }
 
     /// Records a line that the program printed.
