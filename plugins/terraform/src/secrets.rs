@@ -31,13 +31,13 @@ impl Secrets {
     /// Adds the strings at these paths.
     pub(crate) fn add_declared(&mut self, declared: &Json, paths: &[Path]) {
         for secret in paths.iter().filter_map(|path| path.get(declared)) {
-            for_each_text(secret, &mut |text| self.add(text));
+            self.add_texts(secret);
         }
     }
 
     /// Adds the strings of the sensitive and write-only attributes.
     pub(crate) fn add_sensitive(&mut self, block: &Block, value: &Value) {
-        for_each_attribute(block, value, Attribute::is_secret, &mut |_, secret| self.add_value(secret));
+        for_each_attribute(block, value, Attribute::is_secret, &mut |secret| self.add_value(secret));
     }
 
     /// Adds the strings under keys that suggest a credential. Providers do not mark all of their own as sensitive.
@@ -64,8 +64,17 @@ impl Secrets {
         }
     }
 
+    pub(crate) fn add_all(&mut self, texts: impl IntoIterator<Item: AsRef<str>>) {
+        texts.into_iter().for_each(|text| self.add(text.as_ref()));
+    }
+
+    /// Adds all strings in a JSON value, at any depth.
+    pub(crate) fn add_texts(&mut self, value: &Json) {
+        for_each_text(value, &mut |text| self.add(text));
+    }
+
     pub(crate) fn extend(&mut self, other: &Self) {
-        other.texts().for_each(|text| self.add(text));
+        self.add_all(other.texts());
         other.whole_texts().for_each(|text| self.add_whole(text));
     }
 

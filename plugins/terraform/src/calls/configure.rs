@@ -86,9 +86,7 @@ impl Target {
         let granted = delivery["environment"].as_object().into_iter().flatten();
         let environment: Vec<(OsString, OsString)> =
             granted.map(|(name, value)| (name.into(), value.as_str().unwrap_or_default().into())).collect();
-        for secret in Secrets::of_environment(&environment).texts() {
-            self.secrets.add(secret);
-        }
+        self.secrets.extend(&Secrets::of_environment(&environment));
         let stated = delivery["secret_names"].as_array().into_iter().flatten().filter_map(Json::as_str);
         for name in stated {
             self.secrets.add(delivery["environment"][name].as_str().unwrap_or_default());

@@ -17,7 +17,6 @@ use formwork_model::module_call::{
 use formwork_model::module_edit::EXISTING;
 use formwork_model::{Json, Path, Segment, same};
 use formwork_plugin::PropertyChange;
-use formwork_secret::for_each_text;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -438,7 +437,7 @@ pub(super) fn readdressed(changes: &[Change]) -> impl Iterator<Item = String> {
 pub(super) fn add_secrets(changes: &[Change], secrets: &mut Secrets) {
     fn add_marked(value: &Json, marks: &Json, secrets: &mut Secrets) {
         match marks {
-            Json::Bool(true) => for_each_text(value, &mut |text| secrets.add(text)),
+            Json::Bool(true) => secrets.add_texts(value),
             Json::Array(items) => {
                 items.iter().enumerate().for_each(|(at, mark)| add_marked(&value[at], mark, secrets));
             }

@@ -14,7 +14,6 @@ use crate::value::properties::Shape;
 use formwork_model::module_edit::Edited;
 use formwork_model::{Json, Path, Segment, TypeName};
 use formwork_plugin::Private;
-use formwork_secret::for_each_text;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -167,9 +166,7 @@ impl Parcel {
             )));
         };
         let mut secrets = Secrets::default();
-        for secret in &self.secrets {
-            secrets.add(secret);
-        }
+        secrets.add_all(&self.secrets);
         let marks = instance.json["sensitive_attributes"].as_array().into_iter().flatten();
         let mut hidden: Vec<Path> = marks.filter_map(Json::as_array).map(|steps| path_of(steps)).collect();
         find_secrets(&instance.json["attributes"], &secrets, &Path::root(), &mut hidden);
@@ -199,7 +196,7 @@ fn dynamic_value(attribute: &Json) -> Option<&Json> {
 
 /// Adds all strings of an attribute to the secrets, except the type of a dynamic one.
 fn add_texts(value: &Json, secrets: &mut Secrets) {
-    for_each_text(dynamic_value(value).unwrap_or(value), &mut |text| secrets.add(text));
+    secrets.add_texts(dynamic_value(value).unwrap_or(value));
 }
 
 /// Adds the strings below some keys, in every element of the lists on the way.

@@ -90,9 +90,7 @@ impl ReportInputs<'_> {
         for object in listed {
             let (mut reported, mut marked) = self.object(object);
             reported["schema_version"] = versions.get(&type_of(object)).copied().unwrap_or_default().into();
-            for text in marked.iter().filter_map(Json::as_str) {
-                secrets.add(text);
-            }
+            secrets.add_all(marked.iter().filter_map(Json::as_str));
             // A provider repeats a value without its mark, and a number or a short text is found only as a whole. One that
             // the source has in the clear, such as a port, is no sign of a copy.
             marked.retain(|scalar| {

@@ -328,13 +328,9 @@ impl Root {
             sent: parts.sent.cloned(),
             stored_types: parts.stored.types(),
         };
-        for secret in parts.targets.iter().flat_map(|configured| configured.target.secrets.texts()) {
-            root.secrets.add(secret);
-        }
+        root.secrets.add_all(parts.targets.iter().flat_map(|configured| configured.target.secrets.texts()));
         if let Some(sent) = parts.sent {
-            for secret in Secrets::of_environment(&sent.environment).texts() {
-                root.secrets.add(secret);
-            }
+            root.secrets.extend(&Secrets::of_environment(&sent.environment));
         }
         if let Some((module, call)) = called {
             let mut module = module.read_by(parts.host)?;
@@ -347,16 +343,12 @@ impl Root {
             } else {
                 root.add_call(parts, &module, call)?;
             }
-            for secret in caller::secrets(&root) {
-                root.secrets.add(&secret);
-            }
+            root.secrets.add_all(caller::secrets(&root));
             let public = super::clear_text::searchable(&module, call, &root.secrets);
             root.secrets.set_public(public);
             root.module = Some(module);
         } else {
-            for secret in caller::secrets(&root) {
-                root.secrets.add(&secret);
-            }
+            root.secrets.add_all(caller::secrets(&root));
         }
         // The state's objects need their providers too, even if the module does not use those any more.
         for config in parts.stored.provider_configs() {
@@ -402,9 +394,7 @@ impl Root {
             }
         }
         for needed in &self.providers {
-            for secret in Secrets::of_environment(&needed.provider.environment).texts() {
-                self.secrets.add(secret);
-            }
+            self.secrets.extend(&Secrets::of_environment(&needed.provider.environment));
         }
         Ok(())
     }

@@ -114,9 +114,7 @@ impl RunLog {
 /// A redactor for single lines, which have only a part of a secret such as a private key.
 fn redactor_of_lines(secrets: &Secrets) -> Redactor {
     let mut all = secrets.clone();
-    for line in secrets.texts().filter(|secret| secret.contains('\n')).flat_map(str::lines) {
-        all.add(line);
-    }
+    all.add_all(secrets.texts().filter(|secret| secret.contains('\n')).flat_map(str::lines));
     all.redactor()
 }
 

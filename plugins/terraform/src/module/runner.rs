@@ -717,9 +717,7 @@ impl Runner {
         if let Some(as_is) = &root.as_is {
             sent.extend(&as_is.variables.secrets);
         }
-        for secret in caller::secrets(&root) {
-            sent.add(&secret);
-        }
+        sent.add_all(caller::secrets(&root));
         sent.share_public(&root.secrets);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
         let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);

@@ -273,10 +273,8 @@ impl CallState {
     /// The secrets among the inputs that were sent.
     pub(super) fn sent_secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
-        for secret in self.attempted_secrets.iter().chain(&self.variable_secrets).chain(&self.caller_secrets)
-        {
-            secrets.add(secret);
-        }
+        secrets
+            .add_all(self.attempted_secrets.iter().chain(&self.variable_secrets).chain(&self.caller_secrets));
         for secret in &self.whole_secrets {
             secrets.add_whole(secret);
         }
@@ -292,9 +290,7 @@ impl CallState {
         let providers = &providers.in_versions(&self.providers);
         let mut secrets = self.sent_secrets();
         for object in objects(&self.document()) {
-            object.for_each_secret(providers, &mut |_, secret| {
-                for_each_text(secret, &mut |text| secrets.add(text));
-            });
+            object.for_each_secret(providers, &mut |_, secret| secrets.add_texts(secret));
         }
         secrets
     }
@@ -386,7 +382,7 @@ impl CallState {
                     continue;
                 }
                 for marked in object.marked(name, value) {
-                    for_each_text(marked, &mut |text| secrets.add(text));
+                    secrets.add_texts(marked);
                 }
             }
         }

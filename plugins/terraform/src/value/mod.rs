@@ -277,21 +277,19 @@ pub(crate) fn nested<'b>(block: &'b Block, name: &str) -> Option<&'b NestedBlock
     }
 }
 
-/// Visits the values of the attributes that `select` chooses, at any depth, with the names that lead to each.
-pub(crate) fn for_each_attribute<'v>(
-    block: &'v Block,
-    value: &'v Value,
+/// Visits the values of the attributes that `select` chooses, at any depth.
+pub(crate) fn for_each_attribute(
+    block: &Block,
+    value: &Value,
     select: fn(&crate::schema::Attribute) -> bool,
-    visit: &mut dyn FnMut(&[&'v str], &'v Value),
+    visit: &mut dyn FnMut(&Value),
 ) {
     for (name, member) in value.members().filter(|(_, member)| !member.is_null()) {
         if block.attributes.get(name).is_some_and(select) {
-            visit(&[name], member);
+            visit(member);
         } else if let Some(nested) = nested(block, name) {
             for object in member.objects(nested.nesting) {
-                for_each_attribute(&nested.block, object, select, &mut |names, found| {
-                    visit(&[&[name.as_str()], names].concat(), found);
-                });
+                for_each_attribute(&nested.block, object, select, visit);
             }
         }
     }

@@ -116,9 +116,7 @@ impl Runner {
         let fresh = state_in(file)?;
         let mut read = stored.clone();
         read.state = fresh.to_string();
-        for secret in read.secrets(&self.0.providers).texts() {
-            root.secrets.add(secret);
-        }
+        root.secrets.add_all(read.secrets(&self.0.providers).texts());
         Ok(Some(fresh))
     }
 

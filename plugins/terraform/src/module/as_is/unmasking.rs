@@ -45,9 +45,7 @@ pub(super) fn keep_secrets(
             variables.secrets.add_whole(&scalar.text);
         }
     }
-    for secret in stored.hidden_values(parts.providers) {
-        variables.secrets.add(&secret);
-    }
+    variables.secrets.add_all(stored.hidden_values(parts.providers));
     true
 }
 
