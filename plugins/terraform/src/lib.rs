@@ -27,6 +27,7 @@ pub mod export;
 mod failure;
 pub mod generate;
 pub mod installed;
+mod json;
 mod kinds;
 mod local_files;
 pub mod module;

@@ -4,6 +4,7 @@
 
 use super::syntax::{Expression, Piece, attribute_step};
 use super::typed::TypedCode;
+use crate::json::any_scalar;
 use crate::schema::Type;
 use formwork_model::{Formula, Function, Json, Segment, Term, as_text};
 
@@ -134,20 +135,13 @@ fn evaluated(function: Function, arguments: Vec<Term>) -> Option<Json> {
 
 /// Whether `jsonencode` writes this document as Formwork does.
 fn is_encoded_alike(document: &Json) -> bool {
-    fn has_exponent(value: &Json) -> bool {
-        match value {
-            Json::Number(number) => {
-                number.is_f64() && number.as_f64().is_some_and(|float| !(1e-3..1e7).contains(&float.abs()))
-            }
-            Json::Array(items) => items.iter().any(has_exponent),
-            Json::Object(members) => members.values().any(has_exponent),
-            _ => false,
-        }
-    }
     let parsed: Json = serde_json::from_str(document.as_str().unwrap_or_default()).unwrap_or_default();
-    let mut is_alike = !has_exponent(&parsed) && !as_text(document).contains(is_respelled);
-    formwork_secret::for_each_text(&parsed, &mut |text| is_alike &= !text.contains(is_respelled));
-    is_alike
+    let differs = |scalar: &Json| match scalar {
+        Json::String(text) => text.contains(is_respelled),
+        // Formwork writes such a number with an exponent.
+        _ => scalar.is_f64() && scalar.as_f64().is_some_and(|float| !(1e-3..1e7).contains(&float.abs())),
+    };
+    !as_text(document).contains(is_respelled) && !any_scalar(&parsed, &differs)
 }
 
 /// The code that selects a member or element of `whole`; `None` if the key is sensitive or selects nothing.

@@ -6,6 +6,7 @@
 use super::calls::Call;
 use super::values::EnclosingBlock;
 use super::writer::Writer;
+use crate::json::edit_scalars;
 use formwork_core_model::setting_names::{holds_path, may_hold_path};
 use formwork_forma_model::export::{FileCopy, SnapshotResource};
 use formwork_model::{Json, Segment};
@@ -161,23 +162,14 @@ fn read_paths(code: &str) -> Vec<&str> {
 
 /// Replaces a directory in all strings of a value.
 pub(super) fn replace_in(value: &mut Json, from: &str, to: &str) {
-    match value {
-        Json::String(text) if text.contains(from) => {
-            let mut parts = text.split(from);
-            let mut replaced = parts.next().unwrap_or_default().to_owned();
-            for part in parts {
-                // The package `1` is not the start of the package `12`.
-                replaced.push_str(if part.starts_with(|next: char| next.is_ascii_digit()) {
-                    from
-                } else {
-                    to
-                });
-                replaced.push_str(part);
-            }
-            *text = replaced;
+    edit_scalars(value, &|scalar| {
+        let Some((start, rest)) = scalar.as_str().and_then(|text| text.split_once(from)) else { return };
+        let mut replaced = start.to_owned();
+        for part in rest.split(from) {
+            // The package `1` is not the start of the package `12`.
+            replaced.push_str(if part.starts_with(|next: char| next.is_ascii_digit()) { from } else { to });
+            replaced.push_str(part);
         }
-        Json::Array(items) => items.iter_mut().for_each(|item| replace_in(item, from, to)),
-        Json::Object(members) => members.values_mut().for_each(|member| replace_in(member, from, to)),
-        _ => {}
-    }
+        *scalar = replaced.into();
+    });
 }

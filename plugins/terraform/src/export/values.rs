@@ -8,6 +8,7 @@ use super::syntax::Expression;
 use super::typed::TypedCode;
 use super::variables::Variable;
 use super::writer::Writer;
+use crate::json::is_blank;
 use crate::schema::Type;
 use crate::value::properties::Shape;
 use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Reference};
@@ -79,7 +80,7 @@ impl Writer<'_> {
         if let Declaration::Leaf(leaf) = declared {
             return self.leaf(owner, leaf, slot);
         }
-        if let Some(plain) = declared.as_plain().filter(|plain| slot.is_sensitive() && !is_empty(plain)) {
+        if let Some(plain) = declared.as_plain().filter(|plain| slot.is_sensitive() && !is_blank(plain)) {
             // The literal of an object needs all of its type's members.
             let public = Slot { shape: Shape::Plain, ..slot.clone() };
             let complete =
@@ -428,16 +429,6 @@ fn variable_for(owner: &EnclosingBlock, slot: &Slot<'_>, value: Option<Json>, is
     }
 }
 
-fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Null => true,
-        Json::String(text) => text.is_empty(),
-        Json::Array(items) => items.is_empty(),
-        Json::Object(members) => members.is_empty(),
-        Json::Bool(_) | Json::Number(_) => false,
-    }
-}
-
 /// The elements of a list. An object stands for a list with only itself.
 pub(super) fn elements(declared: &Declaration) -> Option<Vec<Declaration>> {
     match declared {
@@ -483,7 +474,7 @@ fn could_be_stored_as(declared: &Declaration, stored: &Json) -> bool {
         (Declaration::Leaf(DeclaredLeaf::Computed(computation)), _) => {
             computation.sent.as_ref().is_none_or(known)
         }
-        (Declaration::Plain(plain), _) if plain.is_null() || is_empty(plain) && is_empty(stored) => true,
+        (Declaration::Plain(plain), _) if plain.is_null() || is_blank(plain) && is_blank(stored) => true,
         (_, Json::Array(all)) => elements(declared).is_some_and(|items| {
             items.len() == all.len()
                 && items.iter().all(|item| all.iter().any(|element| could_be_stored_as(item, element)))

@@ -6,8 +6,9 @@ use super::inner_address;
 use super::parts::{MarkedValue, Part};
 use super::root::VALUE;
 use super::secrecy::{Secrecy, has_unknown_secret, is_as_shown, marks_at, masked};
-use super::stored::{Output, is_blank, with_deposed};
+use super::stored::{Output, with_deposed};
 use crate::failure::Failure;
+use crate::json::{agree, any_scalar, is_blank};
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_core_model::group::EPHEMERAL_INPUTS;
@@ -51,19 +52,7 @@ impl Change {
 
     /// Whether it only replaces null or empty values with others, at any depth.
     pub(super) fn swaps_blanks(&self) -> bool {
-        fn is_alike(before: &Json, after: &Json) -> bool {
-            match (before, after) {
-                (Json::Array(old), Json::Array(new)) => {
-                    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_alike(old, new))
-                }
-                (Json::Object(old), Json::Object(new)) => {
-                    old.len() == new.len()
-                        && old.iter().all(|(key, old)| new.get(key).is_some_and(|new| is_alike(old, new)))
-                }
-                _ => same(before, after) || is_blank(before) && is_blank(after),
-            }
-        }
-        !self.is_unknown && !same(&self.before, &self.after) && is_alike(&self.before, &self.after)
+        !self.is_unknown && !same(&self.before, &self.after) && agree(&self.before, &self.after, is_alike)
     }
 
     /// The change as it is reported to the host, followed by the parts of a list that is partly known.
@@ -110,7 +99,7 @@ impl<'a> Values<'a> {
 
     /// Whether the value changes or is unknown. Null and empty values count as equal.
     fn differ(self) -> bool {
-        self.is_unknown() || !(same(self.before, self.after) || is_blank(self.before) && is_blank(self.after))
+        self.is_unknown() || !is_alike(self.before, self.after)
     }
 
     fn change(self, path: Path, is_secret: bool) -> Change {
@@ -120,6 +109,11 @@ impl<'a> Values<'a> {
             ..Change::new(path, self.before.clone(), self.after.clone())
         }
     }
+}
+
+/// Whether two values are equal, or are both null or empty.
+fn is_alike(before: &Json, after: &Json) -> bool {
+    same(before, after) || is_blank(before) && is_blank(after)
 }
 
 /// The keys of some objects.
@@ -134,11 +128,7 @@ pub(super) fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
 
 /// Whether the program marks any part of a value.
 pub(super) fn has_any_mark(marks: &Json) -> bool {
-    match marks {
-        Json::Array(items) => items.iter().any(has_any_mark),
-        Json::Object(members) => members.values().any(has_any_mark),
-        _ => *marks == true,
-    }
+    any_scalar(marks, &|mark| *mark == true)
 }
 
 /// Adds the differences within an attribute. How deep a path goes depends only on shapes that are known, so the paths of a

@@ -4,10 +4,11 @@
 use super::call::{Call, INPUTS};
 use super::root::Module;
 use super::tokens::{TokenKind, scan};
+use crate::json::numbers_and_texts;
 use crate::secrets::Secrets;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{Json, Path};
+use formwork_model::{Json, Path, as_text};
 use formwork_secret::{MIN_SECRET_BYTES, for_each_text, has_secret_form, may_be_word, repeats_secret};
 use std::collections::BTreeSet;
 
@@ -29,8 +30,7 @@ pub(super) fn all(module: &Module, call: &Call, secrets: &Secrets) -> BTreeSet<S
     }
     for (name, value) in call.properties[INPUTS[0]].as_object().into_iter().flatten() {
         if !call.is_secret_at(&Path::of([INPUTS[0], name])) {
-            for_each_text(value, &mut |text| _ = found.insert(text.to_owned()));
-            add_numbers(value, &mut found);
+            found.extend(numbers_and_texts(value).into_iter().map(as_text));
         }
     }
     // A variable file often has credentials that are not declared as sensitive, so only ordinary words in it are exempt.
@@ -44,15 +44,6 @@ pub(super) fn all(module: &Module, call: &Call, secrets: &Secrets) -> BTreeSet<S
         found.extend(literals(&String::from_utf8_lossy(&file)).into_iter().filter(has_only_words));
     }
     found
-}
-
-pub(super) fn add_numbers(value: &Json, found: &mut BTreeSet<String>) {
-    match value {
-        Json::Number(number) => _ = found.insert(number.to_string()),
-        Json::Array(items) => items.iter().for_each(|item| add_numbers(item, found)),
-        Json::Object(members) => members.values().for_each(|member| add_numbers(member, found)),
-        _ => {}
-    }
 }
 
 /// The whole numbers and the literal parts of the strings in a file, apart from the labels of blocks and the values that it declares as sensitive.

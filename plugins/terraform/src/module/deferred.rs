@@ -4,7 +4,8 @@
 use super::changes::keys;
 use super::inner_address;
 use super::parts::{MarkedValue, Part};
-use super::stored::{contains_secret, for_each_sensitive, is_blank};
+use super::stored::{contains_secret, for_each_sensitive};
+use crate::json::is_blank;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_model::module_call::{ACTION, Approved, InnerAction, RESOURCES, inner_path};

@@ -1,7 +1,8 @@
 //! Splits a planned value into its innermost parts, so that one that is unknown or secret does not hide the others.
 
 use super::changes::{has_any_mark, keys};
-use super::stored::{contains_secret, is_blank};
+use super::stored::contains_secret;
+use crate::json::is_blank;
 use crate::secrets::Secrets;
 use formwork_model::{Json, Path};
 use formwork_plugin::PropertyChange;

@@ -5,10 +5,11 @@ use super::call::Call;
 use super::root::{PENDING, VALUE};
 use super::runner::{ModulePlan, ResolvedCall, Runner};
 use super::secrecy::{Secrecy, marks_at};
-use super::stored::{is_blank, public_texts};
+use super::stored::public_texts;
 use super::workspace::{PLAN, Workspace};
 use super::{CALL, clear_text, inner_address};
 use crate::failure::Failure;
+use crate::json::{edit_scalars, is_blank, numbers_and_texts};
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use crate::value::properties::Shape;
@@ -241,7 +242,9 @@ impl Part<'_> {
         }
         if is_secret && !is_blank(self.value) {
             if !is_by_schema {
-                add_scalars(self.value, marked);
+                marked.extend(
+                    numbers_and_texts(self.value).into_iter().filter(|scalar| !is_blank(scalar)).cloned(),
+                );
             }
             return mask();
         }
@@ -278,29 +281,17 @@ fn mask_marked(value: &mut Json, marks: &Json) {
     }
 }
 
-/// Adds the numbers and the strings in a value.
-fn add_scalars(value: &Json, scalars: &mut Vec<Json>) {
-    match value {
-        Json::Array(items) => items.iter().for_each(|item| add_scalars(item, scalars)),
-        Json::Object(members) => members.values().for_each(|member| add_scalars(member, scalars)),
-        _ if value.is_boolean() || is_blank(value) => {}
-        _ => scalars.push(value.clone()),
-    }
-}
-
 /// Masks the scalars of a change that equal one of these secrets.
 fn mask_equal(change: &mut Json, secrets: &[Json]) {
-    fn descend(value: &mut Json, secrets: &[Json]) {
-        match value {
-            Json::Array(items) => items.iter_mut().for_each(|item| descend(item, secrets)),
-            Json::Object(members) => members.values_mut().for_each(|member| descend(member, secrets)),
-            _ if secrets.contains(value) => *value = mask(),
-            _ => {}
-        }
+    if secrets.is_empty() {
+        return;
     }
-    if !secrets.is_empty() {
-        descend(&mut change["before"], secrets);
-        descend(&mut change["after"], secrets);
+    for side in ["before", "after"] {
+        edit_scalars(&mut change[side], &|scalar| {
+            if secrets.contains(scalar) {
+                *scalar = mask();
+            }
+        });
     }
 }
 

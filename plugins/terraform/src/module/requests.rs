@@ -3,9 +3,10 @@
 use super::changes::Change;
 use super::instances::{addresses, not_found, parsed};
 use super::providers::Providers;
-use super::stored::{CallState, contains_secret, for_each_sensitive, is_blank};
+use super::stored::{CallState, contains_secret, for_each_sensitive};
 use super::{CALL, inner_address};
 use crate::failure::Failure;
+use crate::json::is_blank;
 use crate::secrets::Secrets;
 use formwork_model::module_call::{ACTION, InnerAction, RESOURCES};
 use formwork_model::module_edit::{EXISTING, REQUESTED, Requested};

@@ -1,7 +1,8 @@
 //! Decides which parts of a planned attribute are secret, so that a plan can show the others. Nothing here does I/O.
 
 use super::changes::has_any_mark;
-use super::stored::{for_each_sensitive, is_blank};
+use super::stored::for_each_sensitive;
+use crate::json::{agree, is_blank};
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
@@ -110,15 +111,5 @@ pub(super) fn masked(values: [&Json; 2], marks: [&Json; 2]) -> [Json; 2] {
 
 /// Whether a value is the one that a plan showed, in which a placeholder stands for anything.
 pub(super) fn is_as_shown(shown: &Json, value: &Json) -> bool {
-    match (shown, value) {
-        _ if shown[SECRET_PLACEHOLDER].is_u64() || same(shown, value) => true,
-        (Json::Array(old), Json::Array(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_as_shown(old, new))
-        }
-        (Json::Object(old), Json::Object(new)) => {
-            old.len() == new.len()
-                && old.iter().all(|(key, old)| new.get(key).is_some_and(|new| is_as_shown(old, new)))
-        }
-        _ => false,
-    }
+    agree(shown, value, |shown, value| shown[SECRET_PLACEHOLDER].is_u64() || same(shown, value))
 }

@@ -10,6 +10,7 @@ use super::targeting::SkippedOutputs;
 use crate::bridge::expiry::ended_lifetime;
 use crate::directory::Directory;
 use crate::failure::Failure;
+use crate::json::{any_scalar, is_blank};
 use crate::local_files;
 use crate::schema::Block;
 use crate::secrets::Secrets;
@@ -391,7 +392,7 @@ impl CallState {
             let is_secret = output.sensitive
                 || root(&format!("{IS_SECRET}{}", output.name)) == true
                 || contains_secret(&secrets, &value)
-                || contains(&value, &|scalar| !scalar.is_boolean() && is_among(&copied, scalar));
+                || any_scalar(&value, &|scalar| !scalar.is_boolean() && is_among(&copied, scalar));
             (output.name.clone(), Output { value, is_secret })
         });
         all.collect()
@@ -431,7 +432,7 @@ impl CallState {
             object.for_each_secret(providers, &mut |name, _| _ = hidden.insert(name.to_owned()));
             let mut shown = Map::new();
             for (name, value) in object.attributes().filter(|(_, value)| !is_blank(value)) {
-                if hidden.contains(name) || contains_secret(&secrets, value) || contains(value, &is_copy) {
+                if hidden.contains(name) || contains_secret(&secrets, value) || any_scalar(value, &is_copy) {
                     secret_digests[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
                 } else {
                     shown.insert(name.to_owned(), value.clone());
@@ -479,16 +480,7 @@ fn passed_on(document: &Json) -> Vec<&Json> {
 }
 
 fn is_among(secrets: &[&Json], scalar: &Json) -> bool {
-    secrets.iter().any(|secret| contains(secret, &|part| part == scalar))
-}
-
-/// Whether a value has a scalar that is not blank and passes a test.
-fn contains(value: &Json, test: &dyn Fn(&Json) -> bool) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(|item| contains(item, test)),
-        Json::Object(members) => members.values().any(|member| contains(member, test)),
-        _ => !is_blank(value) && test(value),
-    }
+    !is_blank(scalar) && secrets.iter().any(|secret| any_scalar(secret, &|part| part == scalar))
 }
 
 fn provider_of(resource: &Json) -> Option<ProviderConfig> {
@@ -636,17 +628,6 @@ pub(super) fn public_texts<'v>(secrets: &Secrets, values: impl IntoIterator<Item
         });
     }
     found.into_iter().map(str::to_owned).collect()
-}
-
-/// Whether a value is null or empty. Providers switch between these at will.
-pub(super) fn is_blank(value: &Json) -> bool {
-    match value {
-        Json::Null => true,
-        Json::String(text) => text.is_empty(),
-        Json::Array(items) => items.is_empty(),
-        Json::Object(members) => members.is_empty(),
-        Json::Bool(_) | Json::Number(_) => false,
-    }
 }
 
 #[cfg(test)]

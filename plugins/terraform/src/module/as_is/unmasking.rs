@@ -5,14 +5,15 @@
 
 use super::variables::Variables;
 use crate::failure::Failure;
+use crate::json::numbers_and_texts;
 use crate::module::call::Call;
 use crate::module::providers::Providers;
 use crate::module::root::{Module, Root, RootInputs};
 use crate::module::stored::{CallState, is_in_state};
 use crate::module::{clear_text, inner_address};
 use crate::provider::printable;
-use formwork_model::Json;
-use formwork_secret::{MIN_SECRET_BYTES, for_each_text, repeats_secret};
+use formwork_model::{Json, as_text};
+use formwork_secret::{MIN_SECRET_BYTES, repeats_secret};
 
 /// The shortest value that is recognised as a whole. Shorter ones are equal by chance.
 const MIN_WHOLE_BYTES: usize = 3;
@@ -37,8 +38,7 @@ pub(super) fn keep_secrets(
     // A value may reach the call through locals and modules, so all count that are not public already.
     let mut public = clear_text::all(module, call, &variables.secrets);
     let shown = stored.properties(parts.providers, false);
-    for_each_text(&shown, &mut |text| _ = public.insert(text.to_owned()));
-    clear_text::add_numbers(&shown, &mut public);
+    public.extend(numbers_and_texts(&shown).into_iter().map(as_text));
     for scalar in variables.scalars.iter().filter(|scalar| scalar.is_sensitive) {
         let is_new = is_distinctive(&scalar.text) && !public.contains(&scalar.text);
         if is_new || stored.whole_secrets.contains(&scalar.text) {

@@ -1,6 +1,7 @@
 //! The values of a root's variables, in the forms from which the program takes them.
 
 use crate::failure::Failure;
+use crate::json::numbers_and_texts;
 use crate::module::call::{Call, INPUTS, ROOT_INPUTS, is_identifier, problem};
 use crate::module::root::Module;
 use crate::module::sent::SentCode;
@@ -121,25 +122,12 @@ impl Variables {
     }
 
     fn add_scalars(&mut self, value: &Json, is_sensitive: bool) {
-        match value {
-            Json::Array(items) => {
-                for item in items {
-                    self.add_scalars(item, is_sensitive);
-                }
+        for scalar in numbers_and_texts(value) {
+            let text = as_text(scalar);
+            if is_sensitive && scalar.is_number() {
+                self.secret_numbers.push(text.clone());
             }
-            Json::Object(members) => {
-                for member in members.values() {
-                    self.add_scalars(member, is_sensitive);
-                }
-            }
-            Json::String(_) | Json::Number(_) => {
-                let text = as_text(value);
-                if is_sensitive && value.is_number() {
-                    self.secret_numbers.push(text.clone());
-                }
-                self.scalars.push(Scalar { is_sensitive, text });
-            }
-            Json::Null | Json::Bool(_) => {}
+            self.scalars.push(Scalar { is_sensitive, text });
         }
     }
 
