@@ -26,7 +26,7 @@ pub(super) struct TypedCode {
 impl TypedCode {
     /// Code that has the same type as the literal of its value.
     pub(super) fn new(code: Expression, value: Json) -> Self {
-        Self { code, kind: implied_type(&value), value, marks: BTreeSet::new(), is_inferred: false }
+        Self { code, kind: Type::from_literal(&value), value, marks: BTreeSet::new(), is_inferred: false }
     }
 
     pub(super) fn literal(value: &Json) -> Self {
@@ -137,7 +137,7 @@ impl TypedCode {
 
     /// The type of all elements of a list of primitives that is not empty.
     fn sole_element_type(&self) -> Option<Type> {
-        let types: BTreeSet<Type> = self.value.as_array()?.iter().map(implied_type).collect();
+        let types: BTreeSet<Type> = self.value.as_array()?.iter().map(Type::from_literal).collect();
         let first =
             types.first().filter(|first| matches!(first, Type::String | Type::Number | Type::Bool))?;
         (types.len() == 1).then(|| first.clone())
@@ -229,27 +229,13 @@ impl TypedCode {
     }
 }
 
-/// The type of a value's literal.
-fn implied_type(value: &Json) -> Type {
-    match value {
-        Json::Null => Type::Dynamic,
-        Json::Bool(_) => Type::Bool,
-        Json::Number(_) => Type::Number,
-        Json::String(_) => Type::String,
-        Json::Array(items) => Type::Tuple(items.iter().map(implied_type).collect()),
-        Json::Object(members) => {
-            Type::Object(members.iter().map(|(key, member)| (key.clone(), implied_type(member))).collect())
-        }
-    }
-}
-
 /// A state or the properties of a data source as Terraform sees it, and its type without dynamic parts.
 pub(super) fn concrete(value: &Json, kind: &Type) -> (Json, Type) {
     match (value, kind) {
         (Json::Null, _) => (Json::Null, kind.clone()),
         (_, Type::Dynamic) => match (value.get("value"), Type::from_json(&value["type"])) {
             (Some(inner), Ok(own)) => (inner.clone(), own),
-            _ => (value.clone(), implied_type(value)),
+            _ => (value.clone(), Type::from_literal(value)),
         },
         (Json::Object(_), Type::List(_) | Type::Set(_)) => concrete(&json!([value]), kind),
         (Json::Object(_), Type::Object(types)) => {

@@ -69,6 +69,20 @@ impl Type {
         }
     }
 
+    /// The type that a literal, or `jsondecode`, gives a value.
+    pub(crate) fn from_literal(value: &Json) -> Self {
+        match value {
+            Json::Null => Self::Dynamic,
+            Json::Bool(_) => Self::Bool,
+            Json::Number(_) => Self::Number,
+            Json::String(_) => Self::String,
+            Json::Array(items) => Self::Tuple(items.iter().map(Self::from_literal).collect()),
+            Json::Object(members) => Self::Object(
+                members.iter().map(|(key, member)| (key.clone(), Self::from_literal(member))).collect(),
+            ),
+        }
+    }
+
     /// The JSON form.
     pub fn to_json(&self) -> Json {
         match self {

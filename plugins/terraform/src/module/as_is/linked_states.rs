@@ -54,8 +54,10 @@ pub(super) fn of_call(call: &Call, stored: &CallState) -> Vec<LinkedState> {
         {
             let last = reads_in(&state).map(|read| &read["outputs"]["type"][1][name]);
             let mut known = std::iter::once(&link[TYPES][name]).chain(last);
-            let kind =
-                known.find(|kind| has_type(value, kind)).cloned().unwrap_or_else(|| implied_type(value));
+            let kind = known
+                .find(|kind| has_type(value, kind))
+                .cloned()
+                .unwrap_or_else(|| Type::from_literal(value).to_json());
             let is_secret =
                 call.is_secret_at(&Path::of([LINKED_STATES, stack.as_str(), OUTPUTS, name.as_str()]));
             outputs.insert(name.clone(), json!({ "value": value, "type": kind, "sensitive": is_secret }));
@@ -137,7 +139,7 @@ pub(in crate::module) fn output_types(stored: &CallState) -> Map<String, Json> {
     for (name, output) in &stored.outputs {
         let kind = &state["outputs"][format!("{}{name}", crate::module::root::VALUE)]["type"];
         let shows_keys = output.is_secret && kind.to_string().contains("object");
-        if !kind.is_null() && !shows_keys && *kind != implied_type(&output.value) {
+        if !kind.is_null() && !shows_keys && *kind != Type::from_literal(&output.value).to_json() {
             types.insert(name.clone(), kind.clone());
         }
     }
@@ -150,21 +152,6 @@ fn has_type(value: &Json, kind: &Json) -> bool {
     state_json::decode(value, &kind)
         .is_ok_and(|read| formwork_model::same(&state_json::encode(&read, &kind), value))
         || matches!(kind, Type::Set(_)) && state_json::decode(value, &kind).is_ok()
-}
-
-/// The type that `jsondecode` gives a value.
-fn implied_type(value: &Json) -> Json {
-    match value {
-        Json::Null => "dynamic".into(),
-        Json::Bool(_) => "bool".into(),
-        Json::Number(_) => "number".into(),
-        Json::String(_) => "string".into(),
-        Json::Array(items) => json!(["tuple", items.iter().map(implied_type).collect::<Json>()]),
-        Json::Object(members) => {
-            let types: Json = members.iter().map(|(name, own)| (name.as_str(), implied_type(own))).collect();
-            json!(["object", types])
-        }
-    }
 }
 
 /// The override file of a module; empty if it reads no state.
