@@ -66,7 +66,6 @@ struct Shared {
     jobs: jobs::Jobs,
     listings: listing::Listings,
     recent_plans: recent_plans::RecentPlans,
-    known_scopes: scope::KnownScopes,
 }
 
 impl Bridge {
@@ -88,7 +87,6 @@ impl Bridge {
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
             recent_plans: recent_plans::RecentPlans::default(),
-            known_scopes: scope::KnownScopes::default(),
             host: HostPaths::of_this_process(),
             options,
         })))

@@ -9,33 +9,13 @@ use super::Bridge;
 use crate::failure::Failure;
 use crate::installed::Settings;
 use crate::naming::TypeKind;
-use crate::provider::Process;
 use crate::type_facts::{FACTS, FixedCredentials, ScopeProbe, ScopeRecipe};
 use crate::value::Value;
 use formwork_core_model::{Place, TargetAddress, Tree};
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
-use parking_lot::Mutex;
 use std::ffi::OsString;
-use std::sync::{Arc, Weak};
-
-/// The scopes of the running processes whose credentials are fixed.
-#[derive(Default)]
-pub(super) struct KnownScopes(Mutex<Vec<(Weak<Process>, Scope)>>);
-
-impl KnownScopes {
-    fn get(&self, process: &Arc<Process>) -> Option<Scope> {
-        let known = self.0.lock();
-        known.iter().find(|(asked, _)| asked.as_ptr() == Arc::as_ptr(process)).map(|(_, scope)| scope.clone())
-    }
-
-    fn insert(&self, process: &Arc<Process>, scope: Scope) {
-        let mut known = self.0.lock();
-        known.retain(|(asked, _)| asked.strong_count() > 0);
-        known.push((Arc::downgrade(process), scope));
-    }
-}
 
 impl Bridge {
     /// The scope of a target; empty if it cannot be determined.
@@ -65,12 +45,11 @@ impl Bridge {
             return self.read_scope(recipe, config).await;
         }
         let process = self.process(&target).await?;
-        if let Some(scope) = self.0.known_scopes.get(&process) {
-            return Ok(scope);
+        if let Some(scope) = process.scope.get() {
+            return Ok(scope.clone());
         }
         let scope = self.read_scope(recipe, config).await?;
-        self.0.known_scopes.insert(&process, scope.clone());
-        Ok(scope)
+        Ok(process.scope.get_or_init(|| scope).clone())
     }
 
     /// Reads the data sources of a recipe.

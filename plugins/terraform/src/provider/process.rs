@@ -9,20 +9,23 @@ use super::writers::WriteTurns;
 use super::{Launch, ProviderError, ProviderLog, printable};
 use crate::confinement;
 use crate::secrets::Secrets;
-use crate::wire::messages::Empty;
+use crate::wire::messages::{Diagnostic, DiagnosticsResponse, Empty};
 use crate::wire::{Method, Protocol, STDIO_PATH};
 use formwork_model::OperationId;
+use formwork_plugin::Scope;
 use formwork_sandbox::{Revision, Sandbox};
 use prost::Message;
+use prost::bytes::Bytes;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
-use tokio::sync::{Semaphore, SemaphorePermit, watch};
+use tokio::sync::{RwLock, Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
 
@@ -47,6 +50,11 @@ pub(crate) struct Process {
     calls: Semaphore,
     pub(crate) write_turns: WriteTurns,
     pub(crate) run_limits: RunLimits,
+    /// Behind a proxy, calls that need no configuration hold it for reading: providers do not expect one while they are being
+    /// configured.
+    pub(crate) login: RwLock<Login>,
+    /// The scope of its target, once that was read, if its credentials are fixed.
+    pub(crate) scope: OnceLock<Scope>,
     /// Its working directory, with the inode that the path had at its start.
     directory: Option<(PathBuf, Option<u64>)>,
     retired: AtomicBool,
@@ -56,6 +64,19 @@ pub(crate) struct Process {
     is_kept: AtomicBool,
     /// The operation of each change that runs in the process and was not canceled.
     changes: watch::Sender<Vec<Option<OperationId>>>,
+}
+
+/// The state of a process's one configuration.
+#[derive(Default)]
+pub(crate) enum Login {
+    #[default]
+    Unsent,
+    /// The run that sent it ended first, or the provider did.
+    Unanswered,
+    Answered {
+        request: Bytes,
+        response: Bytes,
+    },
 }
 
 /// A change that runs in a process and was not canceled.
@@ -123,6 +144,8 @@ impl Process {
             calls: Semaphore::new(launch.parallelism),
             write_turns: WriteTurns::default(),
             run_limits: RunLimits::new(&launch.name),
+            login: RwLock::default(),
+            scope: OnceLock::new(),
             directory: launch.directory.as_ref().map(|path| (path.clone(), inode(path))),
             retired: AtomicBool::new(false),
             revision,
@@ -138,6 +161,31 @@ impl Process {
     /// The connection, for calls that wait for no turn and have no limit.
     pub(crate) fn connection(&self) -> &Connection {
         &self.connection
+    }
+
+    /// The provider's response to a configuration, which is sent only once; `None` if the process has another.
+    pub(crate) async fn configure(&self, wanted: &Bytes) -> Result<Option<Bytes>, Status> {
+        let mut login = self.login.write().await;
+        match &*login {
+            Login::Unsent => {}
+            Login::Unanswered => {
+                self.retire();
+                return Err(Status::unavailable("the provider did not answer its configuration"));
+            }
+            Login::Answered { request, response } => return Ok((request == wanted).then(|| response.clone())),
+        }
+        *login = Login::Unanswered;
+        let path = Method::Configure.path(self.protocol);
+        let exchanged = self.connection.exchange(&path, wanted.clone()).await;
+        let response = exchanged.inspect_err(|_| self.retire())?;
+        let decoded = DiagnosticsResponse::decode(response.clone());
+        let is_accepted = decoded.is_ok_and(|decoded| !decoded.diagnostics.iter().any(Diagnostic::is_error));
+        if !is_accepted {
+            // The next run logs in again.
+            self.retire();
+        }
+        *login = Login::Answered { request: wanted.clone(), response: response.clone() };
+        Ok(Some(response))
     }
 
     /// Whether new work may go to this process.

@@ -3,13 +3,13 @@
 //! The proxy answers some gRPC calls itself, and forwards the others to a provider.
 
 use super::peers::Peers;
-use super::processes::{Processes, RunningProvider};
+use super::processes::Processes;
 use super::schemas::Schemas;
 use super::upstreams::{Upstream, Upstreams};
 use crate::module::reads::{self, Recorder};
-use crate::provider::Launch;
 use crate::provider::pool::{Key, digest};
 use crate::provider::usage::send;
+use crate::provider::{Launch, Process};
 use crate::schema::Capabilities;
 use crate::wire::opaque::Opaque;
 use crate::wire::{Method, STDIO_PATH};
@@ -93,7 +93,7 @@ impl Route {
     }
 
     /// The provider process for a configuration, which is started if necessary.
-    async fn running(&self, configuration: &[u8]) -> Result<RunningProvider, Status> {
+    async fn running(&self, configuration: &[u8]) -> Result<Arc<Process>, Status> {
         let key = digest(&[self.family.as_slice(), configuration]);
         let found = self.processes.get(key, &self.launch, self.capabilities).await;
         found.map_err(|failure| Status::unknown(failure.to_string()))
@@ -101,7 +101,7 @@ impl Route {
 
     /// The process for calls without a configuration, such as a validation. With one block it is the process that gets that
     /// block, which saves another. With several it is never configured, since a call does not say which it is meant for.
-    async fn first(&self) -> Result<RunningProvider, Status> {
+    async fn first(&self) -> Result<Arc<Process>, Status> {
         self.running(self.sole_configuration.as_deref().unwrap_or_default().as_bytes()).await
     }
 
@@ -216,13 +216,13 @@ impl Attachment {
         if let Some(block) = of_target.as_ref().or(self.route.sole_configuration.as_ref()) {
             let running = self.route.running(block.as_bytes()).await?;
             if let Some(response) = running.configure(request).await? {
-                return Ok((upstreams.own(running.process, request), response));
+                return Ok((upstreams.own(running, request), response));
             }
         }
         let running = self.route.running(request).await?;
         let response = running.configure(request).await?;
         let response = response.ok_or_else(|| Status::internal("the provider has another configuration"))?;
-        Ok((upstreams.own(running.process, request), response))
+        Ok((upstreams.own(running, request), response))
     }
 
     /// Passes a call to this connection's process. Before there is one, only calls that need no configuration pass.
@@ -241,7 +241,7 @@ impl Attachment {
         }
         let running = self.route.first().await?;
         let _login = running.login.read().await;
-        send(&running.process, request).await
+        send(&running, request).await
     }
 }
 

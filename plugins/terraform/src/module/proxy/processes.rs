@@ -1,4 +1,4 @@
-//! The providers' processes behind proxies. Each is configured once, and later runs get the same answer.
+//! The providers' processes behind proxies.
 
 use crate::calls::Target;
 use crate::failure::Failure;
@@ -7,16 +7,10 @@ use crate::module::watchdog::Watchdog;
 use crate::provider::pool::{Key, Pool, PoolLimits};
 use crate::provider::{Launch, Process};
 use crate::schema::Capabilities;
-use crate::wire::Method;
-use crate::wire::messages::{Diagnostic, DiagnosticsResponse};
 use parking_lot::Mutex;
-use prost::Message as _;
-use prost::bytes::Bytes;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::sync::RwLock;
-use tonic::Status;
 
 /// The times after which a process gets no new runs.
 #[derive(Clone, Copy)]
@@ -39,36 +33,9 @@ impl Lifetime {
     pub(super) const UNLIMITED: Self = Self { idle: Duration::MAX, longest: Duration::MAX };
 }
 
-/// The state of a process's one configuration.
-#[derive(Default)]
-pub(super) enum Login {
-    #[default]
-    Unsent,
-    /// The run that sent it ended first, or the provider did.
-    Unanswered,
-    Answered {
-        request: Bytes,
-        response: Bytes,
-    },
-}
-
-/// A process with its configuration.
-pub(super) struct RunningProvider {
-    pub(super) process: Arc<Process>,
-    /// Calls that need no configuration hold it for reading: providers do not expect one while they are being configured.
-    pub(super) login: Arc<RwLock<Login>>,
-}
-
-/// The login of a process that may have ended.
-struct ProcessLogin {
-    process: Weak<Process>,
-    login: Arc<RwLock<Login>>,
-}
-
 /// A set of processes. They are killed when it is dropped, or when the plugin dies.
 pub(super) struct Processes {
     pool: Pool,
-    logins: Mutex<Vec<ProcessLogin>>,
     watchdog: Mutex<Option<Watchdog>>,
     /// Whether the processes that they have started end with them.
     ends_group: AtomicBool,
@@ -82,7 +49,6 @@ impl Processes {
         Ok(Arc::new(Self {
             pool: Pool::new(PoolLimits { idle: lifetime.idle, renew_after: lifetime.longest, max_processes }),
             ends_group: AtomicBool::new(false),
-            logins: Mutex::default(),
             group: watchdog.group,
             watchdog: Mutex::new(Some(watchdog)),
         }))
@@ -94,20 +60,12 @@ impl Processes {
         key: Key,
         launch: &Launch,
         capabilities: Capabilities,
-    ) -> Result<RunningProvider, Failure> {
+    ) -> Result<Arc<Process>, Failure> {
         let start = || {
             let launch = launch.clone();
             async move { Target::start_process(&launch, capabilities, LONGEST_CALL).await.map(Arc::new) }
         };
-        let process = self.pool.get(key, start).await?;
-        let mut logins = self.logins.lock();
-        logins.retain(|known| known.process.strong_count() > 0);
-        if let Some(known) = logins.iter().find(|known| known.process.as_ptr() == Arc::as_ptr(&process)) {
-            return Ok(RunningProvider { process, login: Arc::clone(&known.login) });
-        }
-        let login: Arc<RwLock<Login>> = Arc::default();
-        logins.push(ProcessLogin { process: Arc::downgrade(&process), login: Arc::clone(&login) });
-        Ok(RunningProvider { process, login })
+        self.pool.get(key, start).await
     }
 
     /// Makes the shutdown kill the processes that they have started, which otherwise may go on.
@@ -134,32 +92,5 @@ impl Processes {
             watchdog.kill().await;
         }
         self.pool.shut_down().await;
-    }
-}
-
-impl RunningProvider {
-    /// The provider's response to a configuration; `None` if the process has another.
-    pub(super) async fn configure(&self, wanted: &Bytes) -> Result<Option<Bytes>, Status> {
-        let mut login = self.login.write().await;
-        match &*login {
-            Login::Unsent => {}
-            Login::Unanswered => {
-                self.process.retire();
-                return Err(Status::unavailable("the provider did not answer its configuration"));
-            }
-            Login::Answered { request, response } => return Ok((request == wanted).then(|| response.clone())),
-        }
-        *login = Login::Unanswered;
-        let path = Method::Configure.path(self.process.protocol());
-        let exchanged = self.process.connection().exchange(&path, wanted.clone()).await;
-        let response = exchanged.inspect_err(|_| self.process.retire())?;
-        let decoded = DiagnosticsResponse::decode(response.clone());
-        let is_accepted = decoded.is_ok_and(|decoded| !decoded.diagnostics.iter().any(Diagnostic::is_error));
-        if !is_accepted {
-            // The next run logs in again.
-            self.process.retire();
-        }
-        *login = Login::Answered { request: wanted.clone(), response: response.clone() };
-        Ok(Some(response))
     }
 }
