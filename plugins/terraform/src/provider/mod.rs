@@ -90,15 +90,13 @@ pub enum ProviderError {
         /// Why.
         reason: String,
     },
-    /// The process ended during a call.
-    #[error("the provider `{name}` crashed during {call} ({how})")]
-    Crashed {
+    /// The process ended during a call, a message exceeds the limit, or the answer breaks the protocol or is a bare gRPC error.
+    #[error("the provider `{name}` {problem}")]
+    Failed {
         /// The provider.
         name: String,
-        /// The call.
-        call: &'static str,
-        /// Its exit status, and its panic if it printed one.
-        how: String,
+        /// The rest of the sentence, which names the call.
+        problem: String,
     },
     /// The call was not answered in time.
     #[error("the provider `{name}` did not answer {call} within {seconds} s")]
@@ -110,14 +108,6 @@ pub enum ProviderError {
         /// How long it had.
         seconds: u64,
     },
-    /// A message exceeds the limit.
-    #[error("the provider `{name}` cannot be used for {call}: a message is larger than the limit of 64 MiB")]
-    TooLarge {
-        /// The provider.
-        name: String,
-        /// The call.
-        call: &'static str,
-    },
     /// The provider does not have the call.
     #[error("the provider `{name}` does not support {call}")]
     Unsupported {
@@ -125,16 +115,6 @@ pub enum ProviderError {
         name: String,
         /// The call.
         call: &'static str,
-    },
-    /// The answer breaks the protocol, or is a bare gRPC error.
-    #[error("the provider `{name}` gave an invalid answer to {call}: {reason}")]
-    Invalid {
-        /// The provider.
-        name: String,
-        /// The call.
-        call: &'static str,
-        /// The fault in the answer.
-        reason: String,
     },
 }
 

@@ -307,7 +307,9 @@ impl Process {
         match status.code() {
             Code::Unimplemented => return ProviderError::Unsupported { name, call },
             Code::OutOfRange | Code::ResourceExhausted if status.message().contains("large") => {
-                return ProviderError::TooLarge { name, call };
+                let problem =
+                    format!("cannot be used for {call}: a message is larger than the limit of 64 MiB");
+                return ProviderError::Failed { name, problem };
             }
             _ => {}
         }
@@ -320,7 +322,7 @@ impl Process {
             Some(exit) => {
                 let panic = self.output.panic();
                 let how = if panic.is_empty() { exit } else { format!("{exit}; {}", panic.trim_end()) };
-                ProviderError::Crashed { name, call, how }
+                ProviderError::Failed { name, problem: format!("crashed during {call} ({how})") }
             }
             None => self.invalid(method, status.message()),
         }
@@ -328,11 +330,8 @@ impl Process {
 
     /// The error for a response to `method` that breaks the protocol.
     pub(crate) fn invalid(&self, method: Method, reason: impl Into<String>) -> ProviderError {
-        ProviderError::Invalid {
-            name: self.name.clone(),
-            call: method.name(self.protocol),
-            reason: reason.into(),
-        }
+        let problem = format!("gave an invalid answer to {}: {}", method.name(self.protocol), reason.into());
+        ProviderError::Failed { name: self.name.clone(), problem }
     }
 
     /// Waits for a turn to apply a change.
