@@ -161,21 +161,28 @@ impl Bridge {
         target_config: &Secret<Json>,
     ) -> Result<ProviderSession, Failure> {
         let target = self.target(target_config)?;
-        let limit = self.0.options.limits.call();
-        let installed = Arc::clone(&self.0.installed);
         let process = self.process(&target).await?;
-        let directory = self.directory(&target);
-        Ok(ProviderSession {
-            installed,
+        Ok(self.session_with(kind, process, self.directory(&target), target.secrets.clone()))
+    }
+
+    fn session_with(
+        &self,
+        kind: Arc<LoadedType>,
+        process: Arc<Process>,
+        directory: PathBuf,
+        secrets: Secrets,
+    ) -> ProviderSession {
+        ProviderSession {
+            installed: Arc::clone(&self.0.installed),
             kind,
             process,
             directory,
             address: self.address_in_variables(),
-            limit,
-            secrets: target.secrets.clone(),
+            limit: self.0.options.limits.call(),
+            secrets,
             copies: Copies::default(),
             warnings: Vec::new(),
-        })
+        }
     }
 
     /// The caller's process for a target, which is started and configured if necessary.

@@ -1,7 +1,7 @@
 //! The provider's own validation of a declaration, in a process that is not configured and so contacts nothing.
 
 use super::{Bridge, private_files};
-use crate::calls::{ProviderSession, Target};
+use crate::calls::Target;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::provider::Process;
@@ -37,19 +37,7 @@ impl Bridge {
         }
         let kind = self.kind(&request.resource_type)?;
         let declared = CheckedDeclaration::new(&kind, properties, &unknown, secret_paths)?;
-        let installed = Arc::clone(&self.0.installed);
-        let process = self.unconfigured().await?;
-        let mut session = ProviderSession {
-            installed,
-            kind,
-            process,
-            directory,
-            address: self.address_in_variables(),
-            limit,
-            secrets,
-            copies: crate::calls::Copies::default(),
-            warnings: Vec::new(),
-        };
+        let mut session = self.session_with(kind, self.unconfigured().await?, directory, secrets);
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
         if !unknown.is_empty()
             && session.kind.value_type.has_dynamic()
