@@ -280,7 +280,7 @@ impl MemberChoice {
     /// The configuration of the object at `at`. Required members are always declared, and optional ones without a rule
     /// are declared unless they are deprecated or are attributes with a zero value.
     fn object(&self, block: &Block, state: &Value, at: &[String]) -> Value {
-        let members = state.members().map(|(name, value)| {
+        state.map_members(|name, value| {
             let here = [at, std::slice::from_ref(name)].concat();
             let rule = self.0.get(&here).copied();
             let is_declared = match (block.attributes.get(name), block.blocks.get(name)) {
@@ -294,7 +294,7 @@ impl MemberChoice {
                     rule.map_or(inner.is_some_and(|inner| !inner.block.deprecated), MemberRule::declares)
                 }
             };
-            let declared = match (nested(block, name), block.blocks.get(name)) {
+            match (nested(block, name), block.blocks.get(name)) {
                 (_, Some(inner)) if !is_declared || value.is_null() => Value::no_blocks(inner),
                 _ if !is_declared => Value::Null,
                 (Some(inner), _) => {
@@ -305,10 +305,8 @@ impl MemberChoice {
                     sorted_json(value).unwrap_or_else(|| value.clone())
                 }
                 (None, _) => value.clone(),
-            };
-            (name.clone(), declared)
-        });
-        Value::Map(members.collect())
+            }
+        })
     }
 
     /// The next choice to try; `None` if there is nothing to repair, or no way to.
@@ -516,17 +514,9 @@ fn sorted_json(value: &Value) -> Option<Value> {
 /// A collection whose objects have null in place of zero values.
 fn thinned(value: &Value) -> Value {
     let thin = |object: &Value| {
-        let members = object.members().map(|(name, member)| {
-            (
-                name.clone(),
-                if member.is_zero() && !matches!(member, Value::Number(_)) {
-                    Value::Null
-                } else {
-                    member.clone()
-                },
-            )
-        });
-        Value::Map(members.collect())
+        object.map_members(|_, member| {
+            if member.is_zero() && !matches!(member, Value::Number(_)) { Value::Null } else { member.clone() }
+        })
     };
     match value {
         Value::List(elements) => Value::List(elements.iter().map(thin).collect()),

@@ -152,8 +152,7 @@ impl Setting {
 
     /// The state with which to read it: its id and its region.
     fn without_value(&self, planned: &Planned) -> Object {
-        let members = planned.object.state.members().map(|(name, _)| (name.clone(), Value::Null));
-        let mut state = Value::Map(members.collect());
+        let mut state = planned.object.state.map_members(|_, _| Value::Null);
         set(&mut state, "id", Value::text(&self.0));
         set(&mut state, "region", planned.object.state.get("region").clone().without_unknowns());
         Object { state, ..Object::default() }

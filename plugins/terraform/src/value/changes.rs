@@ -45,11 +45,10 @@ pub(crate) fn alike(a: &Value, b: &Value) -> bool {
 
 /// A fresh state with the earlier spelling of each attribute that is [`alike`], so that a respelling is not drift.
 pub(crate) fn with_earlier_spelling(earlier: &Value, fresh: &Value) -> Value {
-    let members = fresh.members().map(|(name, member)| {
+    fresh.map_members(|name, member| {
         let earlier = earlier.get(name);
-        (name.clone(), if !earlier.is_null() && alike(earlier, member) { earlier } else { member }.clone())
-    });
-    Value::Map(members.collect())
+        if !earlier.is_null() && alike(earlier, member) { earlier } else { member }.clone()
+    })
 }
 
 /// A fresh state in which each tag that has not changed is in `tags` exactly if it was before. A provider with default

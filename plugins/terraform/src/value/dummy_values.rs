@@ -16,16 +16,14 @@ fn is_missing(block: &Block, object: &Value, name: &str) -> bool {
 
 /// A configuration with an unknown value for each missing write-only one, whose names are added to `missing`.
 pub(crate) fn with_dummy_values(block: &Block, config: &Value, missing: &mut Vec<String>) -> Value {
-    let members = config.members().map(|(name, member)| {
-        let value = if is_missing(block, config, name) {
+    config.map_members(|name, member| {
+        if is_missing(block, config, name) {
             missing.push(name.clone());
             Value::Unknown
         } else if let Some(inner) = nested(block, name) {
             map_objects(inner, member, &mut |object| with_dummy_values(&inner.block, object, missing))
         } else {
             member.clone()
-        };
-        (name.clone(), value)
-    });
-    Value::Map(members.collect())
+        }
+    })
 }

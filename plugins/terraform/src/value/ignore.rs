@@ -268,15 +268,11 @@ fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&B
 
 /// An object with null for the attributes that `select` chooses, at any depth.
 fn without(block: &Block, object: &Value, select: fn(&Attribute) -> bool) -> Value {
-    let members = object.members().map(|(name, member)| {
-        let value = match nested(block, name) {
-            _ if block.attributes.get(name).is_some_and(select) => Value::Null,
-            Some(inner) => map_objects(inner, member, &mut |object| without(&inner.block, object, select)),
-            None => member.clone(),
-        };
-        (name.clone(), value)
-    });
-    Value::Map(members.collect())
+    object.map_members(|name, member| match nested(block, name) {
+        _ if block.attributes.get(name).is_some_and(select) => Value::Null,
+        Some(inner) => map_objects(inner, member, &mut |object| without(&inner.block, object, select)),
+        None => member.clone(),
+    })
 }
 
 /// Replaces each object in the value of a nested block or attribute.
@@ -291,9 +287,7 @@ pub(crate) fn map_objects(
         (Nesting::Single | Nesting::Group, _) => one(value),
         (_, Value::List(elements)) => Value::List(elements.iter().map(one).collect()),
         (_, Value::Set(elements)) => Value::set(elements.iter().map(one).collect()),
-        (_, Value::Map(members)) => {
-            Value::Map(members.iter().map(|(key, object)| (key.clone(), one(object))).collect())
-        }
+        (_, Value::Map(_)) => value.map_members(|_, object| one(object)),
         _ => value.clone(),
     }
 }

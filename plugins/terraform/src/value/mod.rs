@@ -170,6 +170,11 @@ impl Value {
         self.elements().iter().chain(self.members().map(|(_, member)| member))
     }
 
+    /// An object or map with the same keys, and with the value that `map` gives for each member.
+    pub(crate) fn map_members(&self, mut map: impl FnMut(&String, &Self) -> Self) -> Self {
+        Self::Map(self.members().map(|(name, member)| (name.clone(), map(name, member))).collect())
+    }
+
     pub(crate) fn as_str(&self) -> Option<&str> {
         match self.plain() {
             Self::String(text) => Some(text),
@@ -223,9 +228,7 @@ impl Value {
             }
             Self::List(elements) => Self::List(each(elements)),
             Self::Set(elements) => Self::set(each(elements)),
-            Self::Map(members) => {
-                Self::Map(members.iter().map(|(key, member)| (key.clone(), member.guessing(guess))).collect())
-            }
+            Self::Map(_) => self.map_members(|_, member| member.guessing(guess)),
             other => other.clone(),
         }
     }

@@ -8,20 +8,18 @@ pub(crate) fn proposed(block: &Block, prior: &Value, config: &Value) -> Value {
     if !matches!(config.plain(), Value::Map(_)) {
         return config.clone();
     }
-    let members = config.members().map(|(name, configured)| {
+    config.map_members(|name, configured| {
         let prior = prior.get(name);
         let attribute = block.attributes.get(name);
-        let value = match (attribute, nested(block, name)) {
+        match (attribute, nested(block, name)) {
             (Some(attribute), _) if attribute.write_only => Value::Null,
             (Some(attribute), _) if attribute.computed && configured.is_null() => {
                 if was_configured(attribute, prior) { Value::Null } else { prior.clone() }
             }
             (_, Some(nested)) => proposed_objects(nested, prior, configured),
             _ => configured.clone(),
-        };
-        (name.clone(), value)
-    });
-    Value::Map(members.collect())
+        }
+    })
 }
 
 /// Whether the prior value of an optional nested attribute has a part that only a configuration can have set. Leaving the
@@ -57,12 +55,7 @@ fn proposed_objects(nested: &NestedBlock, prior: &Value, config: &Value) -> Valu
                 .map(|(index, element)| proposed(block, prior.at(index), element))
                 .collect(),
         ),
-        (_, Value::Map(members)) => Value::Map(
-            members
-                .iter()
-                .map(|(key, element)| (key.clone(), proposed(block, prior.get(key), element)))
-                .collect(),
-        ),
+        (_, Value::Map(_)) => config.map_members(|key, element| proposed(block, prior.get(key), element)),
         (_, Value::Set(elements)) => {
             let mut unused: Vec<&Value> = prior.elements().iter().collect();
             let paired = elements.iter().map(|element| {
