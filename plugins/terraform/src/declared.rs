@@ -75,8 +75,7 @@ fn ignored(kind: &LoadedType, properties: &Json) -> Result<Ignored, Failure> {
     let mut ignored = Ignored::default();
     let problem = |path, message| Failure::Rejected(vec![PropertyProblem { path, message }]);
     let block = &kind.schema.block;
-    let is_providers =
-        block.attributes.contains_key(LIFECYCLE_KEY) || block.blocks.contains_key(LIFECYCLE_KEY);
+    let is_providers = block.has_member(LIFECYCLE_KEY);
     match &properties[LIFECYCLE_KEY] {
         _ if is_providers => {}
         Json::Null => {}

@@ -166,8 +166,7 @@ fn quoted_paths(paths: &[Path]) -> String {
 
 /// The strings that are declared as the state has them, and planned as something else.
 fn altered(block: &Block, state: &Value, config: &Value, planned: &Value) -> Vec<String> {
-    let can_ignore =
-        !block.attributes.contains_key(LIFECYCLE_KEY) && !block.blocks.contains_key(LIFECYCLE_KEY);
+    let can_ignore = !block.has_member(LIFECYCLE_KEY);
     let found = config.members().filter(|(name, value)| {
         can_ignore
             && !value.is_zero()
@@ -486,7 +485,7 @@ fn member_at(block: &Block, path: &Path) -> Pattern {
     for key in pattern(path) {
         let Some(current) = block else { break };
         // The key of a map of blocks is not a member.
-        if current.attributes.contains_key(&key) || current.blocks.contains_key(&key) {
+        if current.has_member(&key) {
             block = nested(current, &key).map(|inner| &inner.block);
             at.push(key);
         }

@@ -87,9 +87,8 @@ impl Bridge {
                 omitted::report_changes(block, &earlier.state, hidden, &mut properties);
             }
             // A state has every attribute of the provider that wrote it, if only as null.
-            let names = block.attributes.keys().chain(block.blocks.keys());
             let new: Vec<_> =
-                names.filter(|name| !known.contains(name) && !properties[*name].is_null()).collect();
+                block.names().filter(|name| !known.contains(name) && !properties[*name].is_null()).collect();
             if !new.is_empty() {
                 properties[UNWATCHED] = serde_json::json!({ "": new });
             }

@@ -38,7 +38,7 @@ pub(super) fn lifecycle(resource: &SnapshotResource, block: &Block, state: &Json
     // Ignored paths come from the resource's option, and from its `lifecycle` property unless the provider owns that
     // name.
     let mut texts: Vec<String> = resource.ignore_changes.iter().map(ToString::to_string).collect();
-    if !block.attributes.contains_key(LIFECYCLE_KEY) && !block.blocks.contains_key(LIFECYCLE_KEY) {
+    if !block.has_member(LIFECYCLE_KEY) {
         let listed = resource
             .declaration
             .at(&Path::of([LIFECYCLE_KEY]))

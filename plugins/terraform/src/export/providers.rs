@@ -251,8 +251,6 @@ fn fingerprint(block: &Block, declared: &Declaration) -> String {
         })))
     });
     let Some(Json::Object(mut settings)) = plain.and_then(Tree::into_plain) else { return "{}".to_owned() };
-    settings.retain(|key, value| {
-        !value.is_null() && (block.attributes.contains_key(key) || block.blocks.contains_key(key))
-    });
+    settings.retain(|key, value| !value.is_null() && block.has_member(key));
     canonical(&settings.into())
 }

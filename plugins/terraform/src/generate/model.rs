@@ -367,7 +367,7 @@ pub fn names_in_pkl<'a>(keys: impl Iterator<Item = &'a str>, level: Level) -> BT
 
 /// The names of a block's attributes and nested blocks.
 fn keys(block: &Block) -> impl Iterator<Item = &str> {
-    block.attributes.keys().chain(block.blocks.keys()).map(String::as_str)
+    block.names().map(String::as_str)
 }
 
 /// The name in Pkl of each key. One that is reserved, taken or another key gets underscores at its end.

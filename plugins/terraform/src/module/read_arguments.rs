@@ -29,9 +29,8 @@ pub(super) struct ReadsOfType {
 impl ReadsOfType {
     pub(super) fn new(type_name: &str, block: &Block, exchanges: &[Exchange]) -> Self {
         let value_type = block.value_type();
-        let names = block.attributes.keys().chain(block.blocks.keys());
         let mut compared: BTreeMap<String, Type> =
-            names.map(|name| (name.clone(), value_type.member(name).clone())).collect();
+            block.names().map(|name| (name.clone(), value_type.member(name).clone())).collect();
         compared.retain(|_, member| !member.has_dynamic());
 
         let ordered_type = with_ordered_sets(&value_type);

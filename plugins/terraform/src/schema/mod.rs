@@ -76,6 +76,15 @@ pub struct Block {
 }
 
 impl Block {
+    /// The names of its attributes and nested blocks.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.attributes.keys().chain(self.blocks.keys())
+    }
+
+    pub(crate) fn has_member(&self, name: &str) -> bool {
+        self.attributes.contains_key(name) || self.blocks.contains_key(name)
+    }
+
     /// The object type of the block's values.
     pub fn value_type(&self) -> Type {
         let attributes =

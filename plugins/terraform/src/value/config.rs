@@ -55,7 +55,7 @@ impl DeclarationReader<'_> {
         }
         let Json::Object(declared) = json else { return self.problem("must be an object") };
         for (key, member) in declared {
-            let known = block.attributes.contains_key(key) || block.blocks.contains_key(key);
+            let known = block.has_member(key);
             if !(known || member.is_null() || self.path.is_root() && (self.ours)(key)) {
                 self.below(Segment::Key(key.as_str().into()), |reader| {
                     reader.problem("is not an attribute of this type")

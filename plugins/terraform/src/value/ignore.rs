@@ -17,7 +17,7 @@ impl Ignored {
     /// Adds a path such as `tags.Owner`, `tags["a.b"]` or `healthCheck.path`. The error describes its fault.
     pub(crate) fn add(&mut self, block: &Block, text: &str) -> Result<(), String> {
         let pattern = text.parse::<PathPattern>().map_err(|problem| problem.to_string())?;
-        if pattern.selectors().is_empty() || text == PathPattern::ALL && !has_member(block, text) {
+        if pattern.selectors().is_empty() || text == PathPattern::ALL && !block.has_member(text) {
             self.all = true;
         } else {
             self.paths.push(resolve(block, pattern.selectors(), true)?);
@@ -125,15 +125,13 @@ fn is_named(element: &Value, name: &str) -> bool {
     matches!(element.get("name").plain(), Value::String(own) if **own == *name)
 }
 
-fn has_member(block: &Block, name: &str) -> bool {
-    block.attributes.contains_key(name) || block.blocks.contains_key(name)
-}
-
 /// The member that the provider's name, or its spelling in Pkl, refers to.
 fn member_name<'b>(block: &'b Block, written: &Selector, at_root: bool) -> Option<&'b String> {
-    let names = || block.attributes.keys().chain(block.blocks.keys());
     let is_exact = |name: &&String| matches!(written, Selector::Name(own) if **own == ***name);
-    names().find(is_exact).or_else(|| names().find(|name| written.names_provider_key(name, at_root)))
+    block
+        .names()
+        .find(is_exact)
+        .or_else(|| block.names().find(|name| written.names_provider_key(name, at_root)))
 }
 
 /// Converts the selectors of a declared path to the provider's names, and adds the index that a block of at most one
@@ -143,8 +141,7 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
     let (Selector::Name(written) | Selector::Key(written)) = first else {
         return Err("has an index where a name is expected".to_owned());
     };
-    let name = member_name(block, first, at_root)
-        .ok_or_else(|| unknown_name(written, block.attributes.keys().chain(block.blocks.keys())))?;
+    let name = member_name(block, first, at_root).ok_or_else(|| unknown_name(written, block.names()))?;
     let mut path = vec![Selector::Key(name.as_str().into())];
     if rest.is_empty() {
         return Ok(path);
@@ -231,7 +228,7 @@ fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&B
             *own = inner.guessed_type(&Type::String);
         }
         (Value::Map(members), Segment::Key(key)) => {
-            let is_member = block.is_some_and(|block| has_member(block, key));
+            let is_member = block.is_some_and(|block| block.has_member(key));
             let inner =
                 if is_member { block.and_then(|block| Some(&nested(block, key)?.block)) } else { block };
             match (members.get_mut(&**key), prior.get(key)) {

@@ -88,7 +88,7 @@ pub(super) fn shaped(block: &Block, properties: &Json) -> Json {
             (Shape::Objects(nested), _) => json!([shaped(&nested.block, value)]),
         }
     };
-    block.attributes.keys().chain(block.blocks.keys()).map(|name| (name.as_str(), member(name))).collect()
+    block.names().map(|name| (name.as_str(), member(name))).collect()
 }
 
 /// The object that a declaration stands for when its provider was not asked. Its computed attributes are unknown.
