@@ -28,11 +28,10 @@ impl Writer<'_> {
             let Some(Segment::Key(name)) = keys.next_back() else { continue };
             if holds_path(name) {
                 let is_needed = is_top_level && READ_BY_PLANS.contains(&&**name);
+                let is_archived = ARCHIVED.contains(&&**name);
                 self.copy(
                     directory.as_deref(),
-                    text,
-                    text,
-                    CopyFlags { is_secret, is_needed, is_archived: ARCHIVED.contains(&&**name) },
+                    FileCopy { is_secret, is_needed, is_archived, ..plain_copy(text) },
                 );
             }
         }
@@ -46,7 +45,6 @@ impl Writer<'_> {
             .find_map(|(_, found)| self.configurations.directory(*found))
             .map(str::to_owned);
         let directory = directory.as_deref();
-        let guessed = CopyFlags { is_secret: false, is_needed: false, is_archived: false };
         // First the paths in the attributes of the module's objects.
         for entry in resources {
             let moves = call.moved_directories(&crate::state_file::without_keys(
@@ -70,16 +68,15 @@ impl Writer<'_> {
                     // `init` replaces the directories of the modules that it fetches.
                     if !to.trim_start_matches("./").starts_with(".terraform/") {
                         let is_needed = to == from && READ_BY_PLANS.contains(&name.as_str());
-                        self.copy(
-                            directory,
-                            from,
-                            to,
-                            CopyFlags {
-                                is_secret,
-                                is_needed,
-                                is_archived: ARCHIVED.contains(&name.as_str()),
-                            },
-                        );
+                        let is_archived = ARCHIVED.contains(&name.as_str());
+                        let copy = FileCopy {
+                            from: from.to_owned(),
+                            to: to.to_owned(),
+                            is_secret,
+                            is_needed,
+                            is_archived,
+                        };
+                        self.copy(directory, copy);
                     } else if entry["mode"] == "managed"
                         && entry["type"].as_str().is_some_and(|kind| kind.starts_with("local_"))
                     {
@@ -91,7 +88,7 @@ impl Writer<'_> {
         for (path, text) in &owner.strings {
             // An input has no schema, so its name or its text must suggest a path.
             if may_hold_path(&path.to_string()) || text.contains(['.', '/']) {
-                self.copy(directory, text, text, guessed);
+                self.copy(directory, plain_copy(text));
             }
         }
         // Finally the literal paths in the module's own code.
@@ -105,23 +102,20 @@ impl Writer<'_> {
                 ));
             }
             for path in read_paths(&code) {
-                self.copy(directory, path, path, guessed);
+                self.copy(directory, plain_copy(path));
             }
         }
     }
 
-    /// Asks for a copy of a file, if `from` looks like a relative path.
-    fn copy(&mut self, directory: Option<&str>, from: &str, to: &str, flags: CopyFlags) {
+    /// Asks for a copy of a file, if `from` looks like a path relative to `directory`.
+    fn copy(&mut self, directory: Option<&str>, mut copy: FileCopy) {
+        let from = &copy.from;
         let is_relative = !from.starts_with(['/', '~']) && !from.contains("://");
         if is_relative && (1..=LONGEST_PATH).contains(&from.len()) && !from.contains(char::is_control) {
-            let from = directory.map_or_else(|| from.to_owned(), |directory| format!("{directory}/{from}"));
-            self.copies.insert(FileCopy {
-                from,
-                to: to.to_owned(),
-                is_secret: flags.is_secret,
-                is_needed: flags.is_needed,
-                is_archived: flags.is_archived,
-            });
+            if let Some(directory) = directory {
+                copy.from = format!("{directory}/{from}");
+            }
+            self.copies.insert(copy);
         }
     }
 
@@ -135,12 +129,15 @@ impl Writer<'_> {
     }
 }
 
-/// The flags of a [`FileCopy`].
-#[derive(Clone, Copy)]
-struct CopyFlags {
-    is_secret: bool,
-    is_needed: bool,
-    is_archived: bool,
+/// The copy of a public file that keeps its path, and that no plan is known to need.
+fn plain_copy(path: &str) -> FileCopy {
+    FileCopy {
+        from: path.to_owned(),
+        to: path.to_owned(),
+        is_secret: false,
+        is_needed: false,
+        is_archived: false,
+    }
 }
 
 /// The literal paths in a module's code that start at the root module: `file("a")` or `"${path.root}/a"`.
