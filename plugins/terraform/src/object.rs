@@ -166,6 +166,23 @@ impl StoredObject {
         })
     }
 
+    /// An element of a state file's `instances`, with the provider's own record unchanged.
+    pub(crate) fn into_instance(self, is_tainted: bool) -> Json {
+        let mut instance = serde_json::json!({ "schema_version": self.schema_version });
+        if is_tainted {
+            instance["status"] = "tainted".into();
+        }
+        instance["attributes"] = self.state;
+        if !self.identity.is_null() {
+            instance["identity_schema_version"] = self.identity_version.into();
+            instance["identity"] = self.identity;
+        }
+        if !self.private.is_empty() {
+            instance["private"] = self.private.into();
+        }
+        instance
+    }
+
     /// The provider's own private bytes, decoded.
     pub(crate) fn provider_private(&self) -> Result<Vec<u8>, Failure> {
         BASE64_STANDARD

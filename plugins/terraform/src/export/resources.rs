@@ -72,7 +72,7 @@ impl Writer<'_> {
         // A data source gets no entry in the state, so its dependents inherit its own dependencies.
         let mut in_state = self.dependencies_in_state(resource);
         if !is_data {
-            let mut current = instance(object, stored);
+            let mut current = stored.into_instance(object.is_tainted);
             current["sensitive_attributes"] = marks.iter().map(|mark| placed(mark, &kind).1).collect();
             current["dependencies"] = json!(in_state);
             if creates_first(resource) {
@@ -112,7 +112,7 @@ impl Writer<'_> {
                 && object.target == first.target
                 && object.deletion_policy == DeletionPolicy::Delete;
             if can_be_deleted && let Some(stored) = stored_state(object) {
-                let mut deposed = instance(object, stored);
+                let mut deposed = stored.into_instance(object.is_tainted);
                 deposed["deposed"] = format!("{:08x}", instances.len() + 1).into();
                 instances.push(deposed);
                 self.notes.push(format!(
@@ -160,21 +160,4 @@ pub(super) fn unreadable(resource: &SnapshotResource, part: &str) -> String {
 fn data_values(object: &SnapshotObject) -> Option<StoredObject> {
     let state = serde_json::from_slice(object.private.as_ref()?.expose()).ok()?;
     Some(StoredObject { state, ..StoredObject::default() })
-}
-
-/// An element of `instances`, with the provider's own record unchanged.
-fn instance(object: &SnapshotObject, stored: StoredObject) -> Json {
-    let mut instance = json!({ "schema_version": stored.schema_version });
-    if object.is_tainted {
-        instance["status"] = "tainted".into();
-    }
-    instance["attributes"] = stored.state;
-    if !stored.identity.is_null() {
-        instance["identity_schema_version"] = stored.identity_version.into();
-        instance["identity"] = stored.identity;
-    }
-    if !stored.private.is_empty() {
-        instance["private"] = stored.private.into();
-    }
-    instance
 }

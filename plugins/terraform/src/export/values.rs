@@ -13,7 +13,7 @@ use crate::schema::Type;
 use crate::value::properties::Shape;
 use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Reference};
 use formwork_model::module_call::OUTPUTS;
-use formwork_model::{Formula, Function, Json, Operand, Path, Segment, Term, same};
+use formwork_model::{Formula, Function, Json, Operand, Path, Segment, Term, Tree, same};
 use formwork_secret::repeats_secret;
 use std::collections::BTreeSet;
 
@@ -430,14 +430,12 @@ fn variable_for(owner: &EnclosingBlock, slot: &Slot<'_>, value: Option<Json>, is
 }
 
 /// The elements of a list. An object stands for a list with only itself.
-pub(super) fn elements(declared: &Declaration) -> Option<Vec<Declaration>> {
+pub(super) fn elements<L: Clone>(declared: &Tree<L>) -> Option<Vec<Tree<L>>> {
     match declared {
-        Declaration::Array(items) => Some(items.clone()),
-        Declaration::Plain(Json::Array(items)) => {
-            Some(items.iter().cloned().map(Declaration::Plain).collect())
-        }
-        Declaration::Object(_) | Declaration::Plain(Json::Object(_)) => Some(vec![declared.clone()]),
-        Declaration::Plain(_) | Declaration::Leaf(_) => None,
+        Tree::Array(items) => Some(items.clone()),
+        Tree::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Tree::Plain).collect()),
+        Tree::Object(_) | Tree::Plain(Json::Object(_)) => Some(vec![declared.clone()]),
+        Tree::Plain(_) | Tree::Leaf(_) => None,
     }
 }
 

@@ -96,27 +96,18 @@ impl Parcel {
         for keys in stored.notes.hidden.patterns() {
             add_texts_at(&stored.state, keys, &mut secrets);
         }
-        let mut json = json!({
-            "schema_version": stored.schema_version, "attributes": stored.state, "sensitive_attributes": marks,
-        });
-        if !stored.private.is_empty() {
-            json["private"] = stored.private.into();
-        }
-        if !stored.identity.is_null() {
-            json["identity"] = stored.identity;
-            json["identity_schema_version"] = stored.identity_version.into();
-        }
-        if resource.is_tainted {
-            json["status"] = "tainted".into();
-        }
         let address = format!("{kind}.this");
         let provider = format!("provider[\"{}\"]", stored.address).into();
+        let directory = stored.directory.clone();
+        let writers = [(short(&stored.address), stored.version.clone())].into();
+        let mut json = stored.into_instance(resource.is_tainted);
+        json["sensitive_attributes"] = marks.into();
         Ok(Self {
             from: address.clone(),
             instances: vec![Instance { address, provider, json }],
             secrets: secrets.texts().map(str::to_owned).collect(),
-            directory: stored.directory,
-            writers: [(short(&stored.address), stored.version)].into(),
+            directory,
+            writers,
             ..Self::default()
         })
     }

@@ -2,6 +2,7 @@
 
 use super::{Layout, Place, ProviderType, full_name};
 use crate::export::syntax::Names;
+use crate::export::values::elements;
 use crate::schema::{Block, Nesting};
 use formwork_forma_model::plan_export::Expression;
 use formwork_model::module_call::OUTPUTS;
@@ -133,7 +134,8 @@ impl Builder<'_> {
                             .collect()
                     }
                     Nesting::List | Nesting::Set => {
-                        elements_of(&value).iter().map(|item| self.body(&nested.block, item)).collect()
+                        let items = elements(&value).unwrap_or_else(|| vec![value.clone()]);
+                        items.iter().map(|item| self.body(&nested.block, item)).collect()
                     }
                 },
                 // No expression can stand for blocks, and a property such as `dependsOn` is not the provider's.
@@ -181,15 +183,6 @@ impl Builder<'_> {
             .iter()
             .filter_map(|position| Some(self.layout.places.get(position)?.address.as_str()))
             .collect()
-    }
-}
-
-/// The blocks in a value. A declaration has a single one without a list.
-fn elements_of(value: &Expression) -> Vec<Expression> {
-    match value {
-        Expression::Array(items) => items.clone(),
-        Expression::Plain(Json::Array(items)) => items.iter().cloned().map(Expression::Plain).collect(),
-        _ => vec![value.clone()],
     }
 }
 
