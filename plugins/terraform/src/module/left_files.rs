@@ -21,7 +21,8 @@ impl LeftFiles {
     pub(super) fn watch(stored: &CallState, root: &Root, has_proxy: bool) -> Self {
         let local = root.providers.iter().find(|needed| has_proxy && needed.address.ends_with("/local"));
         let directory = local.map_or(&root.directory, |needed| &needed.directory);
-        let mut before = stored.seen_files(directory);
+        let seen = |(address, path): (String, String)| Some((address, SeenFile::at(directory.join(path))?));
+        let mut before: BTreeMap<_, _> = stored.local_files().into_iter().filter_map(seen).collect();
         // An event does not tell a deposed object from the current one.
         for address in stored.attributes().keys() {
             if let Some((current, _)) = address.split_once(" (deposed ") {

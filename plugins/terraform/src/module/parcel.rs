@@ -3,6 +3,7 @@
 
 use super::instances::{Instance, parsed};
 use super::providers::{Providers, short};
+use super::stored::{contains_secret, dynamic_value, path_of};
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
@@ -168,23 +169,6 @@ impl Parcel {
     }
 }
 
-/// The keys of a state's path, as far as it has strings and numbers.
-fn path_of(steps: &[Json]) -> Path {
-    let segment = |step: &Json| {
-        let selector = if step["type"] == "index" { &step["value"]["value"] } else { &step["value"] };
-        match selector {
-            Json::String(key) => Some(Segment::Key(key.as_str().into())),
-            _ => usize::try_from(selector.as_u64()?).ok().map(Segment::Index),
-        }
-    };
-    steps.iter().map_while(segment).collect()
-}
-
-/// The value of an attribute of dynamic type, which a state has together with its type.
-fn dynamic_value(attribute: &Json) -> Option<&Json> {
-    attribute.as_object().filter(|members| members.len() == 2 && members.contains_key("type"))?.get("value")
-}
-
 /// Adds all strings of an attribute to the secrets, except the type of a dynamic one.
 fn add_texts(value: &Json, secrets: &mut Secrets) {
     secrets.add_texts(dynamic_value(value).unwrap_or(value));
@@ -206,10 +190,7 @@ fn find_secrets(value: &Json, secrets: &Secrets, path: &Path, found: &mut Vec<Pa
         Json::Array(items) => items.iter().for_each(|item| find_secrets(item, secrets, path, found)),
         // Properties have such a value without its type.
         Json::Object(_) if dynamic_value(value).is_some() => {
-            let repeats_a_secret = super::stored::contains_secret(secrets, value);
-            if repeats_a_secret {
-                found.push(path.clone());
-            }
+            found.extend(contains_secret(secrets, value).then(|| path.clone()));
         }
         Json::Object(members) => {
             for (key, member) in members {

@@ -19,7 +19,7 @@ use crate::value::properties::Shape;
 use formwork_core_model::group::CodeSummary;
 use formwork_core_model::reserved::PUBLIC_TEXTS;
 use formwork_model::module_call::{OUTPUTS, RESOURCES, SECRET_MARKS, UNSAVED};
-use formwork_model::{Json, OMITTED_SECRETS, canonical, canonical_bytes, sha256_hex};
+use formwork_model::{Json, OMITTED_SECRETS, Path, Segment, canonical, canonical_bytes, sha256_hex};
 use formwork_plugin::Private;
 use formwork_secret::{for_each_text, hex, random_bytes};
 use serde::{Deserialize, Serialize};
@@ -167,16 +167,9 @@ impl CallState {
         else {
             return Vec::new();
         };
-        let document = self.document();
-        let mut files = objects(&document);
-        files.retain(|object| {
-            let path = local_files::path_of(
-                object.resource["type"].as_str().unwrap_or_default(),
-                &object.instance["attributes"],
-            );
-            path.is_some_and(|path| now.never_had(path, before))
-        });
-        files.into_iter().map(|object| object.address).collect()
+        let mut files = self.local_files();
+        files.retain(|_, path| now.never_had(path, before));
+        files.into_keys().collect()
     }
 
     /// The addresses of the objects whose known lifetime has ended.
@@ -190,15 +183,14 @@ impl CallState {
         objects(&document).into_iter().filter(has_ended).map(|object| object.address).collect()
     }
 
-    /// The local files that exist, by address. Relative paths start at `directory`.
-    pub(super) fn seen_files(&self, directory: &std::path::Path) -> BTreeMap<String, local_files::SeenFile> {
-        let document = self.document();
-        let seen = |object: StateObject<'_>| {
+    /// The paths of the objects that are local files, by address.
+    pub(super) fn local_files(&self) -> BTreeMap<String, String> {
+        let file = |object: StateObject<'_>| {
             let path =
                 local_files::path_of(object.resource["type"].as_str()?, &object.instance["attributes"])?;
-            Some((object.address, local_files::SeenFile::at(directory.join(path))?))
+            Some((object.address, path.to_owned()))
         };
-        objects(&document).into_iter().filter_map(seen).collect()
+        objects(&self.document()).into_iter().filter_map(file).collect()
     }
 
     /// The attributes of each object, by address.
@@ -526,12 +518,11 @@ impl<'s> StateObject<'s> {
     /// Its attributes. A state has one of dynamic type together with its type.
     fn attributes(&self) -> impl Iterator<Item = (&'s str, &'s Json)> + use<'s> {
         let instance = self.instance;
-        instance["attributes"].as_object().into_iter().flatten().map(|(name, value)| {
-            let is_typed =
-                value.as_object().is_some_and(|members| members.len() == 2 && members.contains_key("type"));
-            let plain = if is_typed { value.get("value").unwrap_or(value) } else { value };
-            (name.as_str(), plain)
-        })
+        instance["attributes"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.as_str(), dynamic_value(value).unwrap_or(value)))
     }
 
     /// Visits the values that the state or the schema marks as sensitive, each with the attribute that it is in.
@@ -564,16 +555,32 @@ impl<'s> StateObject<'s> {
 
 /// The value at a state's path, or at its last step that can be followed.
 fn followed<'v>(steps: &[Json], mut value: &'v Json) -> &'v Json {
-    for step in steps {
-        let selector = if step["type"] == "index" { &step["value"]["value"] } else { &step["value"] };
-        let next = match selector {
-            Json::String(key) => value.get(key),
-            _ => selector.as_u64().and_then(|index| value.get(usize::try_from(index).ok()?)),
+    for segment in path_of(steps).segments() {
+        let next = match segment {
+            Segment::Key(key) => value.get(&**key),
+            Segment::Index(index) => value.get(*index),
         };
         let Some(next) = next else { break };
         value = next;
     }
     value
+}
+
+/// The keys of a state's path, as far as it has strings and numbers.
+pub(super) fn path_of(steps: &[Json]) -> Path {
+    let segment = |step: &Json| {
+        let selector = if step["type"] == "index" { &step["value"]["value"] } else { &step["value"] };
+        match selector {
+            Json::String(key) => Some(Segment::Key(key.as_str().into())),
+            _ => usize::try_from(selector.as_u64()?).ok().map(Segment::Index),
+        }
+    };
+    steps.iter().map_while(segment).collect()
+}
+
+/// The value of an attribute of dynamic type, which a state has together with its type.
+pub(super) fn dynamic_value(attribute: &Json) -> Option<&Json> {
+    attribute.as_object().filter(|members| members.len() == 2 && members.contains_key("type"))?.get("value")
 }
 
 /// Visits the parts of an attribute's value that its schema marks as sensitive.

@@ -3,7 +3,6 @@
 use super::AsIs;
 use super::layout::{FETCHED, check_names, cleaned, is_remote};
 use crate::failure::Failure;
-use crate::local_files;
 use crate::module::copies;
 use crate::module::manifest::LEFT_OUT_FILE;
 use crate::module::root::{Module, Root, RootInputs};
@@ -12,7 +11,6 @@ use crate::module::workspace::MODULES;
 use crate::provider::printable;
 use formwork_files::{Flush, Mode};
 use formwork_hcl::{File, Links, Package};
-use formwork_model::module_call::type_in;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -32,11 +30,8 @@ impl PackageCopy {
             Some(sent) => sent.copy_of(checksum),
             None => parts.directory.join(format!("{MODULES}/{checksum:.12}")),
         };
-        let mut managed = Vec::new();
-        for (address, attributes) in parts.stored.attributes() {
-            let file = local_files::path_of(type_in(&address), &attributes);
-            managed.extend(file.map(|file| cleaned(&Path::new(&module.manifest.directory).join(file))));
-        }
+        let in_copy = |file: String| cleaned(&Path::new(&module.manifest.directory).join(file));
+        let mut managed: Vec<PathBuf> = parts.stored.local_files().into_values().map(in_copy).collect();
         managed.retain(|file| file.is_relative() && !file.starts_with(".."));
         let applied = parts.stored.call.as_ref().and_then(|call| call.checksum().ok());
         Self { path: path_of(&module.checksum), applied: applied.map(path_of), managed }

@@ -93,10 +93,8 @@ impl Runner {
         resolved.checkout = None;
         let planned = self.make_plan(resolved, call, "-refresh=true").await.map_err(|_| failure)?;
         resolved.stored.type_outputs.extend(planned.type_outputs.clone());
-        let mut files = resolved.stored.attributes();
-        files.retain(|address, attributes| local_files::path_of(type_in(address), attributes).is_some());
         let fresh = serde_json::from_str(&planned.state).unwrap_or_default();
-        let unread = files.into_keys().collect();
+        let unread = resolved.stored.local_files().into_keys().collect();
         resolved.stored.state =
             refreshed(resolved.stored.document(), fresh, &unread, &BTreeMap::new()).to_string();
         Ok(())
@@ -209,13 +207,11 @@ impl Runner {
         resolved.stored.read_outputs(&Manifest { outputs, ..Manifest::default() }, &self.0.providers);
 
         let before = resolved.stored.attributes();
+        let files = resolved.stored.local_files();
         self.read_applied(&mut resolved, call).await?;
         let after = resolved.stored.attributes();
         // A fresh checkout has none of the local files.
-        let is_remote = |(address, attributes): (&String, &Json)| {
-            local_files::path_of(type_in(address), attributes).is_none()
-        };
-        if after.is_empty() && before.iter().any(is_remote) {
+        if after.is_empty() && before.keys().any(|address| !files.contains_key(address)) {
             return Ok(None);
         }
         let gone = before.keys().filter(|address| !after.contains_key(*address));
