@@ -251,7 +251,7 @@ impl Runner {
             }
         } else if parcel.origins.is_some() {
             // A parcel has origins only if it comes from another target.
-            let resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
+            let resolved = self.resolve_call(stored, None, request.config, Sharing::Alone).await?;
             self.choose_providers(&mut parcel, &resolved.targets).await?;
             stored = resolved.stored;
         } else {

@@ -235,7 +235,7 @@ impl Runner {
         let declared =
             request.declared.map(|(properties, secret)| Call::new(properties.expose(), &[], secret));
         let sharing = request.sharing.clone();
-        let mut resolved = self.resolve_declared(stored, declared.as_ref(), request.config, sharing).await?;
+        let mut resolved = self.resolve_call(stored, declared.as_ref(), request.config, sharing).await?;
         resolved.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
@@ -327,9 +327,7 @@ impl Runner {
             .kept_on_destroy
             .extend(root.module.iter().flat_map(|module| OnDestroy::from_module(module).kept));
         // The state may get these secrets even if the run fails, so they are recorded before it starts.
-        let mut sent = stored.sent_secrets();
-        call.add_secrets(&mut sent);
-        stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
+        stored.note_attempted_secrets(&call);
         stored.note_root(&root, &call, &self.0.providers);
         if request.operation == Operation::Create {
             stored.call = Some(call.clone());

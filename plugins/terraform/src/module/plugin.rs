@@ -75,14 +75,9 @@ impl Runner {
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
         let before = stored.as_ref().and_then(|stored| stored.directory.clone());
-        let mut resolved = self
-            .resolve_declared(
-                stored.unwrap_or_else(CallState::new),
-                Some(&call),
-                &request.target_config,
-                Sharing::from_context(context, &request.target_config),
-            )
-            .await?;
+        let stored = stored.unwrap_or_else(CallState::new);
+        let sharing = Sharing::from_context(context, &request.target_config);
+        let mut resolved = self.resolve_call(stored, Some(&call), &request.target_config, sharing).await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
         let call = match self.declared_call(&mut resolved)? {
             Some(declared) => declared,
@@ -219,13 +214,9 @@ impl Runner {
             return Ok((stored, Vec::new()));
         }
         let before = stored.directory.clone();
-        let mut resolved = self
-            .resolve_call(
-                stored,
-                &request.target_config,
-                Sharing::from_context(context, &request.target_config),
-            )
-            .await?;
+        let config = &request.target_config;
+        let mut resolved =
+            self.resolve_call(stored, None, config, Sharing::from_context(context, config)).await?;
         let mut unwritten = resolved.stored.files_only_in(before.as_ref());
         let expired = resolved.stored.expired();
         let objects = resolved.stored.root_call().map(|_| resolved.stored.attributes());
@@ -457,15 +448,8 @@ impl ResourcePlugin for Runner {
             ImportSource::TerraformState(instance) => {
                 let instance = instance.expose();
                 let id = id_for(&format!("{} {}", instance["lineage"], instance["address"]));
-                (
-                    id,
-                    self.adopt(
-                        instance,
-                        &request.target_config,
-                        Sharing::from_context(context, &request.target_config),
-                    )
-                    .await?,
-                )
+                let sharing = Sharing::from_context(context, &request.target_config);
+                (id, self.adopt(instance, &request.target_config, sharing).await?)
             }
             _ => {
                 return Err(Failure::rejected(

@@ -3,10 +3,10 @@
 
 use super::call::Call;
 use super::root::{PENDING, VALUE};
-use super::runner::{ModulePlan, ResolvedCall, Runner};
+use super::runner::{ModulePlan, ResolvedCall, Runner, SHOW};
 use super::secrecy::{Secrecy, marks_at};
 use super::stored::public_texts;
-use super::workspace::{PLAN, Workspace};
+use super::workspace::Workspace;
 use super::{CALL, clear_text, inner_address};
 use crate::failure::Failure;
 use crate::json::{edit_scalars, is_blank, numbers_and_texts};
@@ -36,8 +36,7 @@ impl Runner {
         let root = self.root(resolved, Some((self.module(resolved, call)?, call))).await?;
         let workspace = Workspace::new(self.journal()?.directory(), &root, &planned.state, &planned.file)?;
         let mut plan = Json::Null;
-        let arguments = ["show", "-json", "-no-color", PLAN];
-        self.run_read_only(resolved, &root, &workspace, &arguments, |document| plan = document).await?;
+        self.run_read_only(resolved, &root, &workspace, &SHOW, |document| plan = document).await?;
         let providers = self.0.providers.in_versions(&resolved.stored.providers);
         let block_of = |object: &Json| {
             let [provider, kind] =

@@ -62,6 +62,8 @@ const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);
 /// The arguments of every plan and apply. Formwork has its own locks.
 pub(super) const QUIET: [&str; 3] = ["-json", "-input=false", "-lock=false"];
+/// The command that prints the saved plan.
+pub(super) const SHOW: [&str; 4] = ["show", "-json", "-no-color", PLAN];
 
 /// The directories and providers of this machine, as the host passes them.
 #[derive(Default, Deserialize)]
@@ -349,18 +351,9 @@ impl Runner {
         Some(found)
     }
 
-    /// Reads a call's target, and checks that each part of it still leads to its objects.
+    /// Reads a call's target, and checks that each part of it still leads to its objects. For the run of a `declared` root, it
+    /// finds a checkout that has that version.
     pub(super) async fn resolve_call(
-        &self,
-        stored: CallState,
-        config: &Secret<Json>,
-        sharing: Sharing,
-    ) -> Result<ResolvedCall, Failure> {
-        self.resolve_declared(stored, None, config, sharing).await
-    }
-
-    /// Like [`Self::resolve_call`], for the run of a declaration. A root gets a checkout that has its version.
-    pub(super) async fn resolve_declared(
         &self,
         mut stored: CallState,
         declared: Option<&Call>,
@@ -685,16 +678,7 @@ impl Runner {
         if activity.is_idle() {
             plan = idle::plan_of(&stored.document());
         } else {
-            self.run_read_only(
-                resolved,
-                &root,
-                &workspace,
-                &["show", "-json", "-no-color", PLAN],
-                |document| {
-                    plan = document;
-                },
-            )
-            .await?;
+            self.run_read_only(resolved, &root, &workspace, &SHOW, |document| plan = document).await?;
         }
         check_plan(&plan, &root)?;
         let type_outputs = Box::pin(self.unknown_outputs(resolved, &root, &workspace)).await;
@@ -769,7 +753,7 @@ impl Runner {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
 
-        let mut resolved = self.resolve_declared(CallState::new(), Some(&call), config, sharing).await?;
+        let mut resolved = self.resolve_call(CallState::new(), Some(&call), config, sharing).await?;
         if call.workspace().is_some() {
             let call = Call::new(&call.properties, &call.unknown, &call.secret);
             return Box::pin(self.adopt_root(resolved, instance, &call)).await;
@@ -817,9 +801,7 @@ impl Runner {
         let gone = before.iter().filter(is_gone);
         let mut warnings: Vec<String> =
             gone.map(|(address, _)| format!("`{address}` no longer exists, so it is not imported")).collect();
-        let mut sent = resolved.stored.sent_secrets();
-        call.add_secrets(&mut sent);
-        resolved.stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
+        resolved.stored.note_attempted_secrets(&call);
         if has_outputs {
             resolved.stored.read_outputs(&manifest, &self.0.providers);
             resolved.stored.call = Some(call);

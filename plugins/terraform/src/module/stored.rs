@@ -278,6 +278,13 @@ impl CallState {
         secrets
     }
 
+    /// Adds the secrets of a declaration to those that the state may have.
+    pub(super) fn note_attempted_secrets(&mut self, call: &Call) {
+        let mut sent = self.sent_secrets();
+        call.add_secrets(&mut sent);
+        self.attempted_secrets = sent.texts().map(str::to_owned).collect();
+    }
+
     /// The secrets among the inputs, and the sensitive values of the objects.
     pub(super) fn secrets(&self, providers: &Providers) -> Secrets {
         let providers = &providers.in_versions(&self.providers);

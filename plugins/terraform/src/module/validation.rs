@@ -17,7 +17,7 @@ impl Runner {
     pub(super) async fn validate_root(&self, properties: &Json) -> Result<Vec<PropertyProblem>, Failure> {
         let mut call = Call::new(properties, &[], &[]);
         let config = Secret::new(properties[TARGET].clone());
-        let resolved = self.resolve_declared(CallState::new(), Some(&call), &config, Sharing::Alone).await?;
+        let resolved = self.resolve_call(CallState::new(), Some(&call), &config, Sharing::Alone).await?;
         if resolved.checkout.is_none() {
             return Err(Failure::Unavailable("its target names no checkout on this machine".to_owned()));
         }
