@@ -1,5 +1,6 @@
 //! Finds the file and the lines that declare each object of a plan. The program's plan has none.
 
+use super::as_is::layout::cleaned;
 use super::providers::HOSTS;
 use super::root::{Module, Source};
 use super::tokens::{Token, TokenKind, scan};
@@ -79,16 +80,7 @@ fn file_name(source: &str, relative: &str) -> String {
         let address = source.split_once('?').map_or(source, |(address, _)| address);
         return format!("{address}//{relative}");
     }
-    let mut parts = Vec::new();
-    for part in source.split('/').chain(relative.split('/')) {
-        match part {
-            "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => _ = parts.pop(),
-            _ => parts.push(part),
-        }
-    }
-    let start = if source.starts_with('/') { "/" } else { "" };
-    format!("{start}{}", parts.join("/"))
+    cleaned(&std::path::Path::new(source).join(relative)).display().to_string()
 }
 
 /// The offsets of a text's line ends.
