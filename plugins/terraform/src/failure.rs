@@ -1,5 +1,6 @@
 //! The error of a call to the bridge. Every text in a [`Failure`] is redacted already.
 
+use crate::installed::InstalledError;
 use formwork_model::{ErrorCode, Json, OperationErrorCode};
 use formwork_plugin::{PluginError, PropertyProblem};
 
@@ -32,6 +33,12 @@ impl Failure {
             Self::Unavailable(_) => OperationErrorCode::ServiceUnavailable,
             Self::Broken(_) => OperationErrorCode::InternalFailure,
         }
+    }
+}
+
+impl From<InstalledError> for Failure {
+    fn from(error: InstalledError) -> Self {
+        Self::Unavailable(error.to_string())
     }
 }
 

@@ -41,7 +41,7 @@ impl LoadedTypes {
                 settings.version, settings.address
             ))
         })?;
-        let schema = installed.type_schema(entry).map_err(|error| Failure::Unavailable(error.to_string()))?;
+        let schema = installed.type_schema(entry)?;
         let kind = Arc::new(LoadedType {
             name: entry.names.provider_type.clone(),
             is_data_source: entry.names.kind == TypeKind::DataSource,

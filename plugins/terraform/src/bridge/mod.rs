@@ -104,13 +104,7 @@ impl Bridge {
 
     /// The schema of the provider's own configuration, which is read once.
     fn provider_block(&self) -> Result<Arc<Block>, Failure> {
-        let read = || {
-            self.0
-                .installed
-                .provider_block()
-                .map(Arc::new)
-                .map_err(|error| Failure::Unavailable(error.to_string()))
-        };
+        let read = || Ok(Arc::new(self.0.installed.provider_block()?));
         self.0.provider_block.get_or_init(read).clone()
     }
 

@@ -6,7 +6,7 @@ use crate::Bridge;
 use crate::bridge::private_files;
 use crate::calls::Target;
 use crate::failure::Failure;
-use crate::installed::{Installed, InstalledError, Settings};
+use crate::installed::{Installed, Settings};
 use crate::naming::TypeKind;
 use crate::options::{Limits, ModuleLimits, Options};
 use crate::schema::Block;
@@ -210,7 +210,7 @@ impl ConfiguredProvider {
         let directory = Some(directory.to_owned());
         let limits = self.provider.bridge_limits;
         let options = Options { environment, directory, sandbox, limits, ..Options::default() };
-        Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)
+        Ok(Bridge::open(&self.provider.installed.directory, options)?)
     }
 }
 
@@ -227,11 +227,6 @@ pub(super) struct Providers {
     /// The chosen versions, by the names of their plugins.
     chosen: BTreeMap<String, String>,
     bridge_limits: Limits,
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
-fn unreadable(error: InstalledError) -> Failure {
-    Failure::Unavailable(error.to_string())
 }
 
 impl Providers {
@@ -313,9 +308,9 @@ impl Providers {
                 None => Ok(None),
             };
         };
-        let installed = Installed::open(&offered.directory).map_err(unreadable)?;
+        let installed = Installed::open(&offered.directory)?;
         let provider = Arc::new(Provider {
-            block: Arc::new(installed.provider_block().map_err(unreadable)?),
+            block: Arc::new(installed.provider_block()?),
             installed,
             environment: offered
                 .environment
