@@ -3,7 +3,7 @@
 //! A provider's schema does not say which attributes identify an object, so their names are the evidence. No I/O.
 
 use super::TYPE;
-use crate::type_facts::{Entry, FACTS, IdentifyingRole, Patterns, matches_pattern};
+use crate::type_facts::{Entry, FACTS, Patterns, matches_pattern};
 use formwork_model::module_call::{RESOURCES, is_state_only, type_in};
 use formwork_model::{Json, TypeName};
 use formwork_plugin::{AttributeRole, IdentifyingAttribute, ObjectIdentity, ResourceProperties};
@@ -174,12 +174,7 @@ impl ProviderObject<'_> {
         let mut entries = FACTS.identifying.entries();
         let entry = entries
             .find(|entry| entry.fact.attributes.matches(attribute) && self.kind.is_one_of(&entry.types))?;
-        Some(match entry.fact.role {
-            IdentifyingRole::OwnName => AttributeRole::OwnName,
-            IdentifyingRole::Name => AttributeRole::Name,
-            IdentifyingRole::Id => AttributeRole::Id,
-            IdentifyingRole::Parent => AttributeRole::Parent,
-        })
+        Some(entry.fact.role)
     }
 
     /// The attributes that name the object itself, with their values.

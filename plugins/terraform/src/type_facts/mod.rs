@@ -13,6 +13,7 @@ pub(crate) use containers::ContainerKind;
 pub(crate) use discovery::ListingDataSource;
 use formwork_core_model::ContentAttribute;
 use formwork_model::Json;
+use formwork_plugin::AttributeRole;
 pub use hints::add_hints;
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -342,13 +343,14 @@ pub(crate) struct ScopeProbe {
 #[derive(Deserialize)]
 pub(crate) struct Identifying {
     pub(crate) attributes: Patterns,
-    pub(crate) role: IdentifyingRole,
+    #[serde(with = "IdentifyingRole")]
+    pub(crate) role: AttributeRole,
 }
 
-/// The file's spelling of an [`AttributeRole`](formwork_plugin::AttributeRole).
-#[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum IdentifyingRole {
+/// The file's spelling of an [`AttributeRole`].
+#[derive(Deserialize)]
+#[serde(remote = "AttributeRole", rename_all = "snake_case")]
+enum IdentifyingRole {
     OwnName,
     Name,
     Id,

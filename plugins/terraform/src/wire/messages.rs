@@ -276,8 +276,6 @@ pub(crate) struct ListRequest {
 pub(crate) struct ListEvent {
     #[prost(message, optional, tag = "1")]
     pub(crate) identity: Option<Identity>,
-    #[prost(string, tag = "2")]
-    pub(crate) display_name: String,
     #[prost(message, repeated, tag = "4")]
     pub(crate) diagnostics: Vec<Diagnostic>,
 }
