@@ -131,37 +131,6 @@ pub(super) fn has_any_mark(marks: &Json) -> bool {
     any_scalar(marks, &|mark| *mark == true)
 }
 
-/// Adds the differences within an attribute. How deep a path goes depends only on shapes that are known, so the paths of a
-/// later plan with more known values lie within those of an earlier one.
-fn differences(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
-    if !values.differ() {
-        return;
-    }
-    match (values.before, values.after) {
-        (Json::Object(_) | Json::Null, Json::Object(_)) => {
-            for key in keys([values.before, values.after, values.unknown]) {
-                differences(path.key(key), values.below(key), found);
-            }
-        }
-        (before, Json::Array(items)) if matches!(&items[..], [Json::Object(_)]) && before[1].is_null() => {
-            differences(path.index(0), values.below(0), found);
-        }
-        (before, Json::Array(_)) if values.is_unknown() => {
-            let mut whole = values.change(path.clone(), false);
-            let list = MarkedValue {
-                value: values.after,
-                unknown: values.unknown,
-                sensitive: &Json::Null,
-                secrets: &Secrets::default(),
-                keeps_blanks: !is_blank(before),
-            };
-            list.split(path, &mut whole.elements);
-            found.push(whole);
-        }
-        _ => found.push(values.change(path, false)),
-    }
-}
-
 /// The action for one element of a plan's `resource_changes`; `None` if nothing happens to its object.
 fn action_of(planned: &Json) -> Result<Option<InnerAction>, Failure> {
     let actions: Vec<&str> =
@@ -266,16 +235,17 @@ pub(super) fn of_actions(plan: &Json, secrets: &Secrets) -> Vec<Change> {
 }
 
 /// Adds the differences within an attribute, given the marks of its secret parts before and after. Only those are hidden.
+///
+/// How deep a path goes depends only on shapes that are known, so the paths of a later plan with more known values lie
+/// within those of an earlier one.
 fn add_attribute(path: Path, values: Values<'_>, secret: [&Json; 2], found: &mut Vec<Change>) {
-    if !secret.into_iter().any(has_any_mark) {
-        return differences(path, values, found);
-    }
     if !values.differ() {
         return;
     }
+    let has_secret = secret.into_iter().any(has_any_mark);
     let has_public_parts = secret.iter().all(|marks| **marks != true);
-    let is_list =
-        has_public_parts && values.after.is_array() && (values.before.is_array() || values.before.is_null());
+    let was_list = values.before.is_array() || values.before.is_null();
+    let is_list = has_public_parts && values.after.is_array() && (was_list || !has_secret);
     match (values.before, values.after) {
         (Json::Object(_) | Json::Null, Json::Object(_)) if has_public_parts => {
             for key in keys([values.before, values.after, values.unknown]) {
@@ -287,13 +257,14 @@ fn add_attribute(path: Path, values: Values<'_>, secret: [&Json; 2], found: &mut
         {
             add_attribute(path.index(0), values.below(0), secret.map(|marks| &marks[0]), found);
         }
-        (_, after) if (is_list || after.is_null()) && !values.is_unknown() => {
+        (_, after) if has_secret && (is_list || after.is_null()) && !values.is_unknown() => {
             let masked = Some(Box::new(masked(values.sides(), secret)));
             found.push(Change { masked, secret_marks: secret[1].clone(), ..values.change(path, false) });
         }
         (before, after) => {
-            let mut whole = Change { secret_marks: secret[1].clone(), ..values.change(path.clone(), true) };
-            if is_list {
+            let mut whole =
+                Change { secret_marks: secret[1].clone(), ..values.change(path.clone(), has_secret) };
+            if is_list && values.is_unknown() {
                 let list = MarkedValue {
                     value: after,
                     unknown: values.unknown,
@@ -303,7 +274,9 @@ fn add_attribute(path: Path, values: Values<'_>, secret: [&Json; 2], found: &mut
                 };
                 list.split(path.clone(), &mut whole.elements);
             }
-            differences(path, values, &mut whole.parts);
+            if has_secret {
+                add_attribute(path, values, [&Json::Null; 2], &mut whole.parts);
+            }
             found.push(whole);
         }
     }
