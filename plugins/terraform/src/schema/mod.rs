@@ -21,12 +21,14 @@ pub struct ProviderSchema {
 }
 
 /// Optional parts of the protocol that a provider supports.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, prost::Message)]
 #[serde(default)]
 pub struct Capabilities {
     /// The provider expects a plan call before each delete.
+    #[prost(bool, tag = "1")]
     pub plan_destroy: bool,
     /// The provider works without being asked for its schema after each start.
+    #[prost(bool, tag = "2")]
     pub get_provider_schema_optional: bool,
 }
 

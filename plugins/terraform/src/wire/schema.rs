@@ -24,7 +24,7 @@ pub(crate) struct SchemaResponse {
     #[prost(message, repeated, tag = "4")]
     pub(crate) diagnostics: Vec<Diagnostic>,
     #[prost(message, optional, tag = "6")]
-    pub(crate) capabilities: Option<ServerCapabilities>,
+    pub(crate) capabilities: Option<Capabilities>,
     #[prost(btree_map = "string, message", tag = "9")]
     pub(crate) lists: BTreeMap<String, SchemaMessage>,
 }
@@ -35,14 +35,6 @@ pub(crate) struct IdentitySchemasResponse {
     pub(crate) schemas: BTreeMap<String, IdentitySchemaMessage>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) diagnostics: Vec<Diagnostic>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct ServerCapabilities {
-    #[prost(bool, tag = "1")]
-    pub(crate) plan_destroy: bool,
-    #[prost(bool, tag = "2")]
-    pub(crate) get_provider_schema_optional: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -161,13 +153,9 @@ pub(crate) fn provider_schema(
             top(Some(message)).map_err(|error| Malformed(format!("the schema of `{name}`: {error}")))?;
         Ok(TypeSchema { version, block, identity: None, list: None })
     };
-    let capabilities = response.capabilities.unwrap_or_default();
     let mut schema = ProviderSchema {
         provider: top(response.provider)?,
-        capabilities: Capabilities {
-            plan_destroy: capabilities.plan_destroy,
-            get_provider_schema_optional: capabilities.get_provider_schema_optional,
-        },
+        capabilities: response.capabilities.unwrap_or_default(),
         ..ProviderSchema::default()
     };
     // The older SDK calls a setting required only while its variable is unset, so the provider must check that itself.
