@@ -3,7 +3,7 @@
 use super::as_is::layout::cleaned;
 use super::providers::HOSTS;
 use super::root::{Module, Source};
-use super::tokens::{Token, TokenKind, scan};
+use super::tokens::{scan, statements};
 use crate::state_file::without_keys;
 use formwork_model::module_call::{DECLARED_AT, Declaration, RESOURCES, inner_path, is_action};
 use formwork_model::{Json, Path};
@@ -96,17 +96,6 @@ impl LineEnds {
     }
 }
 
-/// The lines of a body, each as the indices of its outermost tokens.
-fn statements(tokens: &[Token], body: std::ops::Range<usize>) -> Vec<Vec<usize>> {
-    let mut outermost = Vec::new();
-    let mut at = body.start;
-    while at < body.end {
-        outermost.push(at);
-        at = tokens[at].last + 1;
-    }
-    outermost.split(|at| tokens[*at].kind == TokenKind::LineEnd).map(<[usize]>::to_vec).collect()
-}
-
 fn native_blocks(text: &str) -> Blocks {
     let tokens = scan(text);
     let ends = LineEnds::from_text(text);
@@ -116,12 +105,12 @@ fn native_blocks(text: &str) -> Blocks {
         text.get(span).unwrap_or_default().trim_matches('"')
     };
     let mut blocks = Blocks::new();
-    for statement in statements(&tokens, 0..tokens.len()) {
+    for statement in statements(&tokens, 0) {
         let [keyword, kind, name, body] = statement[..] else { continue };
         let Some((_, prefix)) = KINDS.iter().find(|(known, _)| *known == word(keyword)) else { continue };
         let mut declared = Declaration::default();
         declared.line = line(keyword);
-        for inner in statements(&tokens, body + 1..tokens[body].last) {
+        for inner in statements(&tokens, body + 1) {
             let [first, second, ..] = inner[..] else { continue };
             let is_dynamic = word(first) == "dynamic" && word(second) != "=";
             let attribute = if is_dynamic { word(second) } else { word(first) };

@@ -6,7 +6,7 @@
 //! `plantimestamp()` reads [`PLAN_TIME`] instead of the clock, so that a plan can be made again.
 
 use super::outside::FILE_FUNCTIONS;
-use super::tokens::{Token, TokenKind, scan};
+use super::tokens::{Token, TokenKind, scan, siblings, statements};
 use std::ops::Range;
 
 /// The file in a workspace with the result of `plantimestamp()`.
@@ -101,7 +101,7 @@ impl<'t> Editor<'t> {
     fn edits_of(text: &'t str) -> Vec<Edit> {
         let mut editor = Self { text, tokens: scan(text), edits: Vec::new() };
         let mut keyword = None;
-        for index in editor.siblings(0) {
+        for index in siblings(&editor.tokens, 0) {
             let last = editor.tokens[index].last;
             match editor.tokens[index].kind {
                 TokenKind::Word if keyword.is_none() => keyword = Some(editor.source(index)),
@@ -137,16 +137,6 @@ impl<'t> Editor<'t> {
         span.and_then(|span| text.get(span)).unwrap_or_default()
     }
 
-    /// The indices of a token and of those that follow it in the same brackets, without the nested ones.
-    fn siblings(&self, mut index: usize) -> Vec<usize> {
-        let mut found = Vec::new();
-        while let Some(token) = self.tokens.get(index).filter(|token| token.kind != TokenKind::Close) {
-            found.push(index);
-            index = token.last + 1;
-        }
-        found
-    }
-
     fn insert(&mut self, at: usize, text: &str) {
         self.edits.push(Edit { span: at..at, text: text.to_owned() });
     }
@@ -164,7 +154,7 @@ impl<'t> Editor<'t> {
 
     /// The expressions between the commas of a bracket.
     fn items(&self, bracket: usize) -> Vec<Vec<usize>> {
-        let mut inside = self.siblings(bracket + 1);
+        let mut inside = siblings(&self.tokens, bracket + 1);
         inside.retain(|index| self.tokens[*index].kind != TokenKind::LineEnd);
         inside.split(|index| self.source(*index) == ",").map(<[usize]>::to_vec).collect()
     }
@@ -207,12 +197,9 @@ impl<'t> Editor<'t> {
         if !matches!(kind, "local-exec" | "remote-exec" | "file") || !self.source(body).starts_with('{') {
             return;
         }
-        let inside = self.siblings(body + 1);
-        let lines: Vec<&[usize]> =
-            inside.split(|index| self.tokens[*index].kind == TokenKind::LineEnd).collect();
         let mut has_directory = false;
-        for line in lines {
-            let [name, _equals, value @ ..] = line else { continue };
+        for line in statements(&self.tokens, body + 1) {
+            let [name, _equals, value @ ..] = line.as_slice() else { continue };
             match (kind, self.source(*name), value) {
                 ("local-exec", "working_dir", _) => {
                     has_directory = true;

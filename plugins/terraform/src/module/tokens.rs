@@ -55,6 +55,24 @@ pub(super) fn scan(text: &str) -> Vec<Token> {
     scanner.tokens
 }
 
+/// The indices of a token and of those that follow it in the same brackets, without the nested ones.
+pub(super) fn siblings(tokens: &[Token], mut index: usize) -> Vec<usize> {
+    let mut found = Vec::new();
+    while let Some(token) = tokens.get(index).filter(|token| token.kind != TokenKind::Close) {
+        found.push(index);
+        index = token.last + 1;
+    }
+    found
+}
+
+/// The lines of the body that starts at a token, each as the indices of its outermost tokens.
+pub(super) fn statements(tokens: &[Token], first: usize) -> Vec<Vec<usize>> {
+    siblings(tokens, first)
+        .split(|at| tokens[*at].kind == TokenKind::LineEnd)
+        .map(<[usize]>::to_vec)
+        .collect()
+}
+
 fn is_in_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-') || !byte.is_ascii()
 }

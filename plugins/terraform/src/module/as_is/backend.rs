@@ -60,12 +60,9 @@ fn without(text: &str, tokens: &[Token], mut unwanted: Vec<(usize, usize)>) -> S
 /// Whether a configuration file in either syntax has a `backend` or `cloud` block.
 pub(super) fn is_declared(text: &str) -> bool {
     let kinds = ["backend", "cloud"];
-    if let Ok(document) = serde_json::from_str::<Json>(text) {
-        let bodies = match &document["terraform"] {
-            Json::Array(bodies) => bodies.as_slice(),
-            body => std::slice::from_ref(body),
-        };
-        return bodies.iter().any(|body| kinds.into_iter().any(|kind| body.get(kind).is_some()));
+    if let Ok(mut document) = serde_json::from_str::<Json>(text) {
+        let settings = document.get_mut("terraform").map_or_default(bodies);
+        return settings.iter().any(|body| kinds.into_iter().any(|kind| body.get(kind).is_some()));
     }
     let tokens = scan(text);
     let settings = blocks(text, &tokens, 0, &["terraform"]);
