@@ -7,8 +7,9 @@ use crate::error::EvalError;
 use crate::files::normal;
 use formwork_pkl_http::Header;
 use indexmap::IndexMap;
+use pkl_core::host::TraceMode;
 use pkl_external::Command;
-use pkl_project::{HeaderValues, Http, Settings};
+use pkl_project::{HeaderValues, Settings};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -38,7 +39,7 @@ pub(crate) struct Effective {
     pub(crate) module_readers: BTreeMap<String, Command>,
     /// Processes that read the resources of a scheme.
     pub(crate) resource_readers: BTreeMap<String, Command>,
-    pub(crate) trace_mode: pkl_core::host::TraceMode,
+    pub(crate) trace_mode: TraceMode,
     /// Whether the built-in `formae` package replaces all others.
     pub(crate) mirrors: bool,
     /// Whether a project without an up-to-date `PklProject.deps.json` is resolved in memory.
@@ -53,152 +54,61 @@ impl Effective {
         project: Option<(&Settings, &Path)>,
         user: &UserSettings,
     ) -> Self {
-        let merged = Layer::of_flags(options, directory);
-        let merged =
-            project.map_or(merged.clone(), |(settings, root)| merged.or(Layer::of_project(settings, root)));
-        let merged = merged.or(Layer::of_user(user));
-        let cache = merged.cache.unwrap_or_else(|| {
-            environment::shared("cache").map_or(CacheLocation::Disabled, CacheLocation::In)
-        });
+        let unset = Settings::default();
+        let (project, root) = project.unwrap_or((&unset, directory));
+        let of_flag = |path: &PathBuf| normal(&directory.join(path));
+        let of_project = |path: &String| normal(&root.join(path));
+        let pairs = |map: &IndexMap<String, String>| map.clone().into_iter().collect();
+        let cache = match (&options.cache_dir, &project.module_cache_dir) {
+            _ if options.no_cache => None,
+            (Some(path), _) => Some(of_flag(path)),
+            _ if project.no_cache == Some(true) => None,
+            (None, Some(path)) => Some(of_project(path)),
+            (None, None) => environment::shared("cache"),
+        };
+        // The user has only the settings of HTTP.
+        let http = || project.http.iter().chain([&user.http]);
+        let mut proxies = http().filter_map(|http| http.proxy.as_ref());
+        let address = proxies.clone().find_map(|proxy| proxy.address.clone());
+        let no_proxy = proxies.next().map_or_default(|proxy| proxy.no_proxy.clone());
+        let rewrites = http().find_map(|http| http.rewrites.clone()).unwrap_or_default();
+        let headers = http().find_map(|http| http.headers.clone()).unwrap_or_default();
+        let is_pretty = project.trace_mode.as_deref() == Some("pretty");
         Self {
-            allowed_modules: merged.allowed_modules,
-            allowed_resources: merged.allowed_resources,
-            root: merged.root,
-            module_path: merged.module_path.unwrap_or_default(),
-            properties: merged.properties.unwrap_or_default(),
-            environment: merged.environment,
-            timeout: merged.timeout,
-            cache: match cache {
-                CacheLocation::In(directory) => Some(directory),
-                CacheLocation::Disabled => None,
-            },
-            proxy: merged.proxy,
-            no_proxy: merged.no_proxy.unwrap_or_default(),
-            rewrites: merged.rewrites.unwrap_or_default(),
-            headers: merged.headers.unwrap_or_default(),
+            allowed_modules: options.allowed_modules.clone().or(project.allowed_modules.clone()),
+            allowed_resources: options.allowed_resources.clone().or(project.allowed_resources.clone()),
+            root: options.root_dir.as_ref().map(of_flag).or(project.root_dir.as_ref().map(of_project)),
+            module_path: unless_empty(&options.module_path, |paths| paths.iter().map(of_flag).collect())
+                .unwrap_or_else(|| project.module_path.iter().flatten().map(of_project).collect()),
+            properties: unless_empty(&options.property, |given| assignments(given, BARE_PROPERTY_VALUE))
+                .unwrap_or_else(|| project.external_properties.as_ref().map_or_default(pairs)),
+            environment: unless_empty(&options.env_var, |given| assignments(given, ""))
+                .or_else(|| project.env.as_ref().map(pairs)),
+            timeout: options.timeout.or_else(|| project.timeout.as_ref()?.duration()),
+            cache,
+            proxy: options.http_proxy.clone().or(address),
+            no_proxy: options.http_no_proxy.clone().unwrap_or(no_proxy),
+            rewrites: unless_empty(&options.http_rewrite, <[_]>::to_vec)
+                .unwrap_or_else(|| rewrites.into_iter().collect()),
+            headers: unless_empty(&options.http_header, Headers::of_flags)
+                .unwrap_or_else(|| Headers::of_settings(headers)),
             authorities: authorities(&options.ca_certificates, directory),
-            module_readers: merged.module_readers.unwrap_or_default(),
-            resource_readers: merged.resource_readers.unwrap_or_default(),
-            trace_mode: merged.trace_mode.unwrap_or_default(),
+            module_readers: unless_empty(&options.external_module_reader, readers)
+                .unwrap_or_else(|| readers_of(project.external_module_readers.as_ref(), root)),
+            resource_readers: unless_empty(&options.external_resource_reader, readers)
+                .unwrap_or_else(|| readers_of(project.external_resource_readers.as_ref(), root)),
+            trace_mode: options.trace_mode.unwrap_or(if is_pretty {
+                TraceMode::Pretty
+            } else {
+                TraceMode::Compact
+            }),
             mirrors: !options.no_mirror,
             resolves: false,
         }
     }
 }
 
-/// The directory of the package cache, or none.
-#[derive(Clone, Debug)]
-enum CacheLocation {
-    In(PathBuf),
-    Disabled,
-}
-
-/// The settings from one source. Those that it does not set are `None`.
-#[derive(Clone, Debug, Default)]
-struct Layer {
-    allowed_modules: Option<Vec<String>>,
-    allowed_resources: Option<Vec<String>>,
-    root: Option<PathBuf>,
-    module_path: Option<Vec<PathBuf>>,
-    properties: Option<BTreeMap<String, String>>,
-    environment: Option<BTreeMap<String, String>>,
-    timeout: Option<Duration>,
-    cache: Option<CacheLocation>,
-    proxy: Option<String>,
-    no_proxy: Option<Vec<String>>,
-    rewrites: Option<Vec<(String, String)>>,
-    headers: Option<Headers>,
-    module_readers: Option<BTreeMap<String, Command>>,
-    resource_readers: Option<BTreeMap<String, Command>>,
-    trace_mode: Option<pkl_core::host::TraceMode>,
-}
-
-impl Layer {
-    fn of_flags(options: &EvalOptions, directory: &Path) -> Self {
-        let absolute = |path: &PathBuf| normal(&directory.join(path));
-        let in_cache = options.cache_dir.as_ref().map(|path| CacheLocation::In(absolute(path)));
-        Self {
-            allowed_modules: options.allowed_modules.clone(),
-            allowed_resources: options.allowed_resources.clone(),
-            root: options.root_dir.as_ref().map(absolute),
-            module_path: unless_empty(&options.module_path, |paths| paths.iter().map(absolute).collect()),
-            properties: unless_empty(&options.property, |given| assignments(given, BARE_PROPERTY_VALUE)),
-            environment: unless_empty(&options.env_var, |given| assignments(given, "")),
-            timeout: options.timeout,
-            cache: if options.no_cache { Some(CacheLocation::Disabled) } else { in_cache },
-            proxy: options.http_proxy.clone(),
-            no_proxy: options.http_no_proxy.clone(),
-            rewrites: unless_empty(&options.http_rewrite, <[_]>::to_vec),
-            headers: unless_empty(&options.http_header, Headers::of_flags),
-            module_readers: unless_empty(&options.external_module_reader, readers),
-            resource_readers: unless_empty(&options.external_resource_reader, readers),
-            trace_mode: options.trace_mode,
-        }
-    }
-
-    fn of_project(settings: &Settings, root: &Path) -> Self {
-        let absolute = |path: &String| normal(&root.join(path));
-        let pairs = |map: &IndexMap<String, String>| map.clone().into_iter().collect();
-        let in_cache = settings.module_cache_dir.as_ref().map(|path| CacheLocation::In(absolute(path)));
-        let http = settings.http.clone().unwrap_or_default();
-        Self {
-            allowed_modules: settings.allowed_modules.clone(),
-            allowed_resources: settings.allowed_resources.clone(),
-            root: settings.root_dir.as_ref().map(absolute),
-            module_path: settings.module_path.as_ref().map(|paths| paths.iter().map(absolute).collect()),
-            properties: settings.external_properties.as_ref().map(pairs),
-            environment: settings.env.as_ref().map(pairs),
-            timeout: settings.timeout.as_ref().and_then(pkl_project::Time::duration),
-            cache: if settings.no_cache == Some(true) { Some(CacheLocation::Disabled) } else { in_cache },
-            module_readers: settings.external_module_readers.as_ref().map(|given| readers_of(given, root)),
-            resource_readers: settings
-                .external_resource_readers
-                .as_ref()
-                .map(|given| readers_of(given, root)),
-            trace_mode: settings.trace_mode.as_deref().map(|mode| match mode {
-                "pretty" => pkl_core::host::TraceMode::Pretty,
-                _ => pkl_core::host::TraceMode::Compact,
-            }),
-            ..Self::of_http(http)
-        }
-    }
-
-    fn of_user(user: &UserSettings) -> Self {
-        Self::of_http(user.http.clone())
-    }
-
-    fn of_http(http: Http) -> Self {
-        let (proxy, no_proxy) = match http.proxy {
-            Some(proxy) => (proxy.address, Some(proxy.no_proxy)),
-            None => (None, None),
-        };
-        let rewrites = http.rewrites.map(|rewrites| rewrites.into_iter().collect());
-        Self { proxy, no_proxy, rewrites, headers: http.headers.map(Headers::of_settings), ..Self::default() }
-    }
-
-    /// Fills the unset values from another layer.
-    fn or(self, other: Self) -> Self {
-        Self {
-            allowed_modules: self.allowed_modules.or(other.allowed_modules),
-            allowed_resources: self.allowed_resources.or(other.allowed_resources),
-            root: self.root.or(other.root),
-            module_path: self.module_path.or(other.module_path),
-            properties: self.properties.or(other.properties),
-            environment: self.environment.or(other.environment),
-            timeout: self.timeout.or(other.timeout),
-            cache: self.cache.or(other.cache),
-            proxy: self.proxy.or(other.proxy),
-            no_proxy: self.no_proxy.or(other.no_proxy),
-            rewrites: self.rewrites.or(other.rewrites),
-            headers: self.headers.or(other.headers),
-            module_readers: self.module_readers.or(other.module_readers),
-            resource_readers: self.resource_readers.or(other.resource_readers),
-            trace_mode: self.trace_mode.or(other.trace_mode),
-        }
-    }
-}
-
-/// Converts the values of a repeatable flag. `None` if it was not given, so that a lower layer applies.
+/// Converts the values of a repeatable flag. `None` if it was not given, so that the project's value applies.
 fn unless_empty<T, U>(given: &[T], made: impl FnOnce(&[T]) -> U) -> Option<U> {
     (!given.is_empty()).then(|| made(given))
 }
@@ -216,7 +126,7 @@ fn readers(given: &[ExternalReader]) -> BTreeMap<String, Command> {
 /// The readers of a project by their schemes. Paths are relative to its root, which is also their default working
 /// directory.
 fn readers_of(
-    given: &IndexMap<String, pkl_project::ExternalReader>,
+    given: Option<&IndexMap<String, pkl_project::ExternalReader>>,
     root: &Path,
 ) -> BTreeMap<String, Command> {
     let command = |(scheme, reader): (&String, &pkl_project::ExternalReader)| {
@@ -228,7 +138,7 @@ fn readers_of(
         let directory = Some(normal(&root.join(reader.working_dir.as_deref().unwrap_or("."))));
         (scheme.clone(), Command { executable, arguments, directory })
     };
-    given.iter().map(command).collect()
+    given.into_iter().flatten().map(command).collect()
 }
 
 /// The given certificate authorities, or else those in `~/.pkl/cacerts`.
@@ -292,6 +202,7 @@ impl Headers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pkl_project::Http;
 
     #[test]
     fn flags_count_before_the_project_and_the_project_before_the_person() {
@@ -306,18 +217,18 @@ mod tests {
         };
         let proxy = pkl_project::Proxy { address: Some("http://p".to_owned()), no_proxy: Vec::new() };
         let rewrites = IndexMap::from([("a".to_owned(), "c".to_owned())]);
-        let user = Layer::of_http(Http { proxy: Some(proxy), rewrites: Some(rewrites), headers: None });
-        let flags = Layer { timeout: Some(Duration::from_secs(1)), ..Layer::default() };
-        let merged = flags.clone().or(Layer::of_project(&settings, Path::new("/p"))).or(user.clone());
+        let mut user = UserSettings::default();
+        user.http = Http { proxy: Some(proxy), rewrites: Some(rewrites), headers: None };
+        let flags = EvalOptions { timeout: Some(Duration::from_secs(1)), ..EvalOptions::default() };
+        let merge = |flags: &EvalOptions| {
+            Effective::new(flags, Path::new("/"), Some((&settings, Path::new("/p"))), &user)
+        };
+        let merged = merge(&flags);
         assert_eq!(merged.root.as_deref(), Some(Path::new("/p/inner")));
         assert_eq!(merged.timeout, Some(Duration::from_secs(1)));
-        assert_eq!(merged.rewrites, Some(vec![("a".to_owned(), "b".to_owned())]));
+        assert_eq!(merged.rewrites, [("a".to_owned(), "b".to_owned())]);
         assert_eq!(merged.proxy.as_deref(), Some("http://p"));
-        assert!(matches!(merged.cache, Some(CacheLocation::Disabled)));
-        let kept = Layer { cache: Some(CacheLocation::In("/c".into())), ..flags };
-        assert!(matches!(
-            kept.or(Layer::of_project(&settings, Path::new("/p"))).cache,
-            Some(CacheLocation::In(_))
-        ));
+        assert_eq!(merged.cache, None);
+        assert_eq!(merge(&EvalOptions { cache_dir: Some("/c".into()), ..flags }).cache, Some("/c".into()));
     }
 }
