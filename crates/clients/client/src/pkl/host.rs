@@ -1,7 +1,6 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
 
-use super::outside::OutsideReads;
-use super::properties::{RecordingReader, RequestedProperties};
+use super::read_log::{self, ReadLog};
 use super::root_reader::RootReader;
 use super::trees::TreeCache;
 use super::{allowed, confined, limits, readers};
@@ -22,6 +21,7 @@ use formwork_forma::package::{PackageReader, SCHEME};
 use formwork_forma::tfvars::TfvarsReader;
 use formwork_forma::variables::Secrecy;
 use formwork_plugin_host::InstalledSchema;
+use parking_lot::Mutex;
 use pkl_core::host::{Dependencies, ReadError};
 use pkl_core::reader::{EnvReader, FileReader, PropertyReader};
 use pkl_core::{Evaluator, Limits, ModuleSource};
@@ -52,16 +52,15 @@ pub struct Host {
     pub(crate) roots: RootReader,
     /// The protection of a forma's secret variables.
     pub(crate) secrecy: Secrecy,
-    /// The external properties that modules requested.
-    requested: RequestedProperties,
-    outside_reads: OutsideReads,
+    /// The resources that modules read.
+    reads: Arc<Mutex<ReadLog>>,
     /// The edited modules that are read in place of their files.
     pub(crate) drafts: Drafts,
     user_settings: UserSettings,
     trees: Option<TreeCache>,
     dependencies: Arc<ProjectDependencies>,
     /// The installed schemas that the project reads, which may be in temporary directories.
-    dummy_values: Vec<InstalledSchema>,
+    installed_schemas: Vec<InstalledSchema>,
 }
 
 impl Host {
@@ -109,11 +108,11 @@ impl Host {
         let outer = Self::bare(context, options, None, None)?;
         let mut loaded = outer.load_project(&root)?;
         // The schemas of Formwork's plugins are not published, so the installed ones replace their URIs.
-        let mut dummy_values = Vec::new();
+        let mut installed_schemas = Vec::new();
         for declared in loaded.dependencies.values_mut() {
             if let Some(schema) = schemas::installed_for(context, declared)? {
                 *declared = DeclaredDependency::Local(Box::new(outer.load_project(&schema.directory)?));
-                dummy_values.push(schema);
+                installed_schemas.push(schema);
             }
         }
         let resolves = resolves || addresses::imports_own_plugin(&loaded);
@@ -133,7 +132,7 @@ impl Host {
             format,
             trees,
         )?;
-        Ok(Self { dummy_values, ..host })
+        Ok(Self { installed_schemas, ..host })
     }
 
     /// Loads the project in a directory, after restoring the schemas that it imports.
@@ -218,7 +217,6 @@ impl Host {
         }
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
-        let requested = RequestedProperties::default();
         let variables = settings.environment.clone().unwrap_or_else(|| confined::variables(context));
         let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();
@@ -238,8 +236,8 @@ impl Host {
             .resource_reader(files.clone())
             .module_reader(module_path.clone())
             .resource_reader(module_path)
-            .resource_reader(RecordingReader::new(PropertyReader::new(properties), requested.clone()))
-            .resource_reader(RecordingReader::new(EnvReader::new(variables), requested.clone()))
+            .resource_reader(PropertyReader::new(properties))
+            .resource_reader(EnvReader::new(variables))
             .allowed_modules(allowed::modules(settings.allowed_modules.as_deref())?)
             .allowed_resources(allowed::resources(resources, settings.resource_readers.keys())?)
             .limits(limits.clone())
@@ -264,19 +262,20 @@ impl Host {
             builder = builder.resource_reader(roots.clone());
         }
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
+        builder = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files);
+        // The log comes before the guard, whose dummy values are not the forma's inputs.
+        let reads = Arc::default();
+        builder = read_log::observe(builder, &reads);
         if let Some((confinement, _)) = confined {
             builder = confinement.guard(builder);
         }
-        let mut builder = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files);
         // Outside a project, `@formae` is the built-in package. That does not apply to a forma, which needs its project
         // for more than its imports.
         if project.is_none() && settings.mirrors && options.forma_limits.is_none() {
             builder = builder.dependencies(WithFormae(Arc::clone(&dependencies)));
         }
-        let outside_reads = OutsideReads::default();
-        let evaluator = secrecy.attach(outside_reads.observe(builder)).build();
         Ok(Self {
-            evaluator,
+            evaluator: secrecy.attach(builder).build(),
             context: context.clone(),
             limits,
             directory,
@@ -286,13 +285,12 @@ impl Host {
             secrecy,
             lookups,
             roots,
-            requested,
-            outside_reads,
+            reads,
             drafts,
             user_settings,
             trees,
             dependencies,
-            dummy_values: Vec::new(),
+            installed_schemas: Vec::new(),
         })
     }
 
@@ -300,7 +298,7 @@ impl Host {
     pub fn keep_trees(&self) {
         if let Some(trees) = &self.trees {
             let installed: Vec<&Path> =
-                self.dummy_values.iter().map(|schema| schema.directory.as_path()).collect();
+                self.installed_schemas.iter().map(|schema| schema.directory.as_path()).collect();
             trees.keep(&self.evaluator, &self.dependencies, &installed);
         }
     }
@@ -330,17 +328,18 @@ impl Host {
 
     /// Whether an evaluation has read this external property.
     pub(crate) fn asked_for(&self, name: &str) -> bool {
-        self.requested.has(name)
+        self.reads.lock().requested.contains_key(&format!("prop:{name}"))
     }
 
     /// The external properties and environment variables that evaluations have read, by `prop:NAME` and `env:NAME`.
     pub(crate) fn read_values(&self) -> BTreeMap<String, String> {
-        self.requested.values()
+        let reads = self.reads.lock();
+        reads.requested.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
     }
 
     /// Whether an evaluation has read a resource, such as an environment variable or a file.
     pub fn has_read_resources(&self) -> bool {
-        self.outside_reads.happened()
+        self.reads.lock().has_found
     }
 
     /// Resolves `@name/path`, given without the `@`, to a URI.
