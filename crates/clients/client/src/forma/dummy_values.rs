@@ -1,6 +1,6 @@
 //! Checks a forma in an editor, which lacks the values of secrets and of other variables.
 
-use super::load::{host_for, with_given};
+use super::load::host_of;
 use super::{Checked, FormaInput, check};
 use crate::confinement::DUMMY_VALUE;
 use crate::context::Context;
@@ -48,10 +48,9 @@ pub fn check_with_dummy_values(
     if (!lacks_value && suspects.is_empty()) || !context.is_preview() {
         return None;
     }
-    let mut context = with_given(context, input);
+    let mut context = context.clone();
     context.confinement.as_mut()?.has_dummy_values = true;
-    let var_files = context.var_files(input.var_files);
-    let (host, _) = host_for(&context, input, &var_files).ok()?;
+    let host = host_of(&context, input)?;
     let empty = if suspects.is_empty() { BTreeMap::new() } else { host.examples_for_empty() };
     if !lacks_value && empty.is_empty() {
         return None;

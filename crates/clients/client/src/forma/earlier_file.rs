@@ -1,7 +1,7 @@
 //! Tells a stack that has moved to another file from one that two files declare.
 
 use super::json_file;
-use super::load::{FormaInput, host_for, with_given};
+use super::load::{FormaInput, host_of};
 use crate::context::Context;
 use crate::project_file::nearest_project;
 use formwork_forma::Forma;
@@ -50,8 +50,7 @@ impl EarlierFile {
         if json_file::is_json(input.file) {
             return Some(self.is_in(&json_file::read(input.file, &[]).ok()?));
         }
-        let context = &with_given(context, input);
-        let (host, _) = host_for(context, input, &context.var_files(input.var_files)).ok()?;
+        let host = host_of(context, input)?;
         match host.evaluate_drafts(Vec::new()) {
             Some(forma) => {
                 Some(self.is_in(&forma) && evaluated.is_none_or(|json| labels(json).ne(labels(&forma))))

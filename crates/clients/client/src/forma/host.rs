@@ -110,15 +110,11 @@ impl FormaHost {
     ///
     /// # Errors
     /// The evaluation fails, or the forma is invalid.
-    pub(super) fn evaluate(&self, project: &ProjectId) -> Result<(Forma, Diagnostics), FormaError> {
+    pub(super) fn evaluate(&self) -> Result<(Forma, Diagnostics), FormaError> {
         let base = Self::base();
-        let request = FormaRequest {
-            module: &self.module,
-            base: base.as_deref(),
-            project,
-            drawn: Some(&self.host.drawn),
-            expander: self.expander(),
-        };
+        let project = ProjectId::from("");
+        let request =
+            FormaRequest { drawn: Some(&self.host.drawn), ..self.request(base.as_deref(), &project) };
         self.host.lookups.begin();
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
         if let Some(sources) = &self.expander {
@@ -126,8 +122,8 @@ impl FormaHost {
         }
         // `secrecy` may evaluate the forma again. The lookups and sources are told when an evaluation is such a repeat.
         let repeating = |again: &mut dyn FnMut()| match &self.expander {
-            Some(sources) => sources.repeating(|| lookups.repeating(lookups, again)),
-            None => lookups.repeating(lookups, again),
+            Some(sources) => sources.repeating(|| lookups.repeating(again)),
+            None => lookups.repeating(again),
         };
         let mut evaluated = self.watched(|| secrecy.evaluate(evaluator, &request, repeating));
         if let Err(FormaError::Evaluate(error)) = &mut evaluated {
@@ -137,7 +133,7 @@ impl FormaHost {
         self.host.keep_trees();
         let (mut forma, mut warnings) = evaluated?;
         if self.host.roots.unlink_own_stacks(&forma) {
-            return self.evaluate(project);
+            return self.evaluate();
         }
         // Complete the forma with the lookups and sources that the evaluation used.
         self.host.lookups.add_made(&mut forma);
@@ -148,13 +144,7 @@ impl FormaHost {
         forma.guard_credentials(formwork_platform::Platform::catalog);
         self.host.roots.add_sensitive_variables(&mut forma);
         warnings.extend(self.host.roots.add_states(&mut forma));
-        let found = self.host.roots.take_ephemeral(&mut forma);
-        if found.has_errors() {
-            return Err(FormaError::Invalid(Box::new(Invalid {
-                found,
-                source_map: forma.redacted_source(),
-            })));
-        }
+        reject_errors(self.host.roots.take_ephemeral(&mut forma), &forma)?;
         forma.inputs = Some(SourceInputs::from_forma(&forma, &self.variables()));
         Ok((forma, warnings))
     }
@@ -165,7 +155,7 @@ impl FormaHost {
     /// It cannot be evaluated. The message lacks the secrets that `redactor` knows too.
     pub(super) fn expression(&self, expression: &str, redactor: &Redactor) -> Result<String, LoadError> {
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
-        let repeating = |again: &mut dyn FnMut()| lookups.repeating(lookups, again);
+        let repeating = |again: &mut dyn FnMut()| lookups.repeating(again);
         let mut text = self.watched(|| secrecy.expression(evaluator, &self.module, expression, repeating));
         if let Err(FormaError::Evaluate(error)) = &mut text {
             error.message = redactor.redact(&error.message).into_owned();
@@ -173,21 +163,17 @@ impl FormaHost {
         text.map_err(|error| self.failure(error))
     }
 
-    fn expander(&self) -> Option<&dyn Expander> {
-        self.expander.as_ref().map(|sources| sources as &dyn Expander)
+    /// The request for an evaluation. `project` has no name: the server chooses it, and references are within that one.
+    fn request<'a>(&'a self, base: Option<&'a Path>, project: &'a ProjectId) -> FormaRequest<'a> {
+        let expander = self.expander.as_ref().map(|sources| sources as &dyn Expander);
+        FormaRequest { module: &self.module, base, project, drawn: None, expander }
     }
 
     /// Checks a forma against its project's own schema packages, and records their versions in it.
     pub(super) fn check_against_own_packages(&self, forma: &mut Forma) -> Result<(), LoadError> {
-        let imports = self
-            .checked_file
-            .as_deref()
-            .map(|file| move || self.import_graph(file, "imports.keys").unwrap_or_default());
-        super::own_package::record_and_check(
-            &self.host,
-            forma,
-            imports.as_ref().map(|list| list as &dyn Fn() -> Vec<String>),
-        )
+        let imports_of = |file| self.import_graph(file, "imports.keys").unwrap_or_default();
+        let imports = self.checked_file.as_deref().map(|file| move || imports_of(file));
+        super::own_package::record_and_check(&self.host, forma, imports)
     }
 
     /// Rejects a lookup that bypasses the declaration of its target, and one in the forma's properties, which `--help`
@@ -201,13 +187,7 @@ impl FormaHost {
         found.extend(
             reader.misdirected(forma).or_else(|| reader.made_by_properties(|| drop(self.properties()))),
         );
-        if found.has_errors() {
-            return Err(FormaError::Invalid(Box::new(Invalid {
-                found,
-                source_map: forma.redacted_source(),
-            })));
-        }
-        Ok(())
+        reject_errors(found, forma)
     }
 
     /// The values that the forma has read, by `prop:NAME` and `env:NAME`, without those that name the command.
@@ -227,12 +207,8 @@ impl FormaHost {
         drifted: &'d [Drifted],
         guard: Guard<'_>,
     ) -> Result<Absorbed<'d>, LoadError> {
-        self.absorb_changes(
-            forma,
-            drifted,
-            &drifted.iter().flat_map(Drifted::changes).collect::<Vec<_>>(),
-            guard,
-        )
+        let changes: Vec<_> = drifted.iter().flat_map(Drifted::changes).collect();
+        self.absorb_changes(forma, drifted, &changes, guard)
     }
 
     /// Like [`Self::absorb`], for some of the changes.
@@ -245,13 +221,7 @@ impl FormaHost {
     ) -> Result<Absorbed<'d>, LoadError> {
         let base = Self::base();
         let project = ProjectId::from("");
-        let request = FormaRequest {
-            module: &self.module,
-            base: base.as_deref(),
-            project: &project,
-            drawn: None,
-            expander: self.expander(),
-        };
+        let request = self.request(base.as_deref(), &project);
         let Host { evaluator, drafts, .. } = &self.host;
         formwork_forma::absorb_changes(
             Editable { forma, request, evaluator, drafts },
@@ -273,7 +243,7 @@ impl FormaHost {
     /// Evaluates the forma with these texts, each with its URI, in place of files. `None` if that fails.
     pub(super) fn evaluate_drafts(&self, drafts: Vec<(String, Arc<str>)>) -> Option<Forma> {
         self.host.drafts.set(drafts.into_iter());
-        self.evaluate(&ProjectId::from("")).ok().map(|(forma, _)| forma)
+        self.evaluate().ok().map(|(forma, _)| forma)
     }
 
     /// The URIs of a module of this project and of all that it imports, without evaluating any. `None` if one of them
@@ -399,6 +369,14 @@ impl FormaHost {
     fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {
         limits::watched(&self.host.context, &self.host.limits, evaluate)
     }
+}
+
+/// Fails with these diagnostics of a forma if one is an error.
+fn reject_errors(found: Diagnostics, forma: &Forma) -> Result<(), FormaError> {
+    if !found.has_errors() {
+        return Ok(());
+    }
+    Err(FormaError::Invalid(Box::new(Invalid { found, source_map: forma.redacted_source() })))
 }
 
 /// The value of an expression in the forma's module, as text. References are placeholders, and secrets are masked.

@@ -1,6 +1,6 @@
 //! Loads a forma from its file, with the values of its properties.
 
-use super::host::{FormaHost, Outline};
+use super::host::FormaHost;
 use super::json_file;
 use super::properties::{Parameter, described, parameters, require_known, require_values};
 use super::shared_variables::SharedVariables;
@@ -12,7 +12,7 @@ use crate::roots::GivenVariables;
 use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
-use formwork_core_model::{ProjectId, SourceFile, SourceMap};
+use formwork_core_model::{SourceFile, SourceMap};
 use formwork_forma::{Forma, Invalid, SourceInputs, versions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -79,10 +79,10 @@ pub(super) fn load_shared(
     Ok(evaluate_among(context, input, Some(shared))?.1.forma)
 }
 
-/// The outline of a Pkl forma; `None` if it cannot be evaluated.
-pub(super) fn outline(context: &Context, input: &FormaInput<'_>) -> Option<Outline> {
+/// Creates a forma's evaluator as [`evaluate`] does; `None` if that fails.
+pub(super) fn host_of(context: &Context, input: &FormaInput<'_>) -> Option<FormaHost> {
     let context = &with_given(context, input);
-    host_for(context, input, &context.var_files(input.var_files)).ok()?.0.outline()
+    Some(host_for(context, input, &context.var_files(input.var_files)).ok()?.0)
 }
 
 /// [`evaluate`], which leaves the check for unused variables to `shared` if that is given.
@@ -116,13 +116,13 @@ fn evaluate_among(
 }
 
 /// The context with the input's variables, which a Terraform root module reads too.
-pub(super) fn with_given(context: &Context, input: &FormaInput<'_>) -> Context {
+fn with_given(context: &Context, input: &FormaInput<'_>) -> Context {
     let given = GivenVariables { files: input.var_files.to_vec(), flags: input.properties.to_vec() };
     Context { given, ..context.clone() }
 }
 
 /// Creates a forma's evaluator, with the values of the environment, of `var_files` and of the input's flags.
-pub(super) fn host_for<'a>(
+fn host_for<'a>(
     context: &Context,
     input: &FormaInput<'_>,
     var_files: &'a [PathBuf],
@@ -153,6 +153,18 @@ pub(super) fn assignments_from(
     assignments_for(context, &described(forma.properties.clone()), var_files, flags, drafts)
 }
 
+/// Creates another evaluator of an evaluated forma, with the values of [`assignments_from`].
+pub(super) fn host_with_files(
+    context: &Context,
+    forma: &Forma,
+    input: &FormaInput<'_>,
+    var_files: &[PathBuf],
+    drafts: &[SourceFile],
+) -> Result<FormaHost, LoadError> {
+    let given = assignments_from(context, forma, var_files, input.properties, drafts)?;
+    Ok(FormaHost::new(context, input.file, &given, input.command, input.mode)?)
+}
+
 /// Like [`assignments_from`], for a forma of which only the properties are known.
 pub(super) fn assignments_for(
     context: &Context,
@@ -166,19 +178,10 @@ pub(super) fn assignments_for(
     Ok(variables.assignments(declared, flags)?)
 }
 
-/// Evaluates a forma again, with the edits of [`FormaHost::absorb`].
-///
-/// # Errors
-/// [`LoadError`].
-pub(super) fn reevaluate(host: &FormaHost) -> Result<Evaluated, LoadError> {
-    evaluate_with(host, &[])
-}
-
 /// Evaluates the forma, checks that it knows each of `properties` and fits the project's own schema packages, and sends
 /// its warnings to the observer.
-fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluated, LoadError> {
-    // The server chooses the project, and references are within that one.
-    let (mut forma, warnings) = host.evaluate(&ProjectId::from("")).map_err(|error| host.failure(error))?;
+pub(super) fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluated, LoadError> {
+    let (mut forma, warnings) = host.evaluate().map_err(|error| host.failure(error))?;
     for given in properties {
         require_known(host, &forma, given)?;
     }

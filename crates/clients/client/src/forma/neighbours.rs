@@ -7,7 +7,7 @@
 //! A stack that looks up the forma's outputs counts as changed if one of those changes.
 
 use super::host::FormaHost;
-use super::load::{FormaInput, assignments_for, assignments_from};
+use super::load::{FormaInput, assignments_for, assignments_from, host_with_files};
 use super::properties::{described, parameters};
 use super::var_files::{Variables, declared_name};
 use crate::context::Context;
@@ -17,7 +17,7 @@ use crate::project::id::Source;
 use crate::project_file::Project;
 use crate::settings::Assignment;
 use formwork_absorb::difference;
-use formwork_core_model::{Json, ProjectId, SourceFile};
+use formwork_core_model::{Json, SourceFile};
 use formwork_forma::{Forma, LookupKind, wire};
 use pkl_core::reader::file_path;
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,7 +179,8 @@ impl Neighbours {
                 found.push(Neighbour { label: stack.label, modules, replay });
             }
         }
-        let own = if readers.is_empty() { None } else { search.own().map(Box::new) };
+        let var_files = host.context().var_files(input.var_files);
+        let own = if readers.is_empty() { None } else { search.twice_with(&var_files).map(Box::new) };
         Ok(Self { sharing: found, of_other_files, readers, own })
     }
 
@@ -192,28 +193,17 @@ impl Neighbours {
         forma: &Forma,
         input: &FormaInput<'_>,
     ) -> Self {
+        let search = VariableSearch { host, forma, input, attempts: 0 };
         for other in unlisted {
             let editable = forma.source_map.files.iter().filter_map(real_path).collect();
             let imports = std::path::absolute(input.file).ok().and_then(|file| host.imports_of(&file));
-            let given =
-                assignments_from(host.context(), forma, other.var_files(), input.properties, &[]).ok();
-            let replay = given.and_then(|given| {
-                let host =
-                    FormaHost::new(host.context(), input.file, &given, input.command, input.mode).ok()?;
-                let before = [host.evaluate_drafts(Vec::new())?, host.evaluate_drafts(Vec::new())?];
-                Some(Replay {
-                    host,
-                    stack: None,
-                    before: before.map(|forma| declarations(&forma, None)),
-                    is_reader: false,
-                })
+            let modules = imports.map(|uris| shared_modules(uris, &editable));
+            let replay = search.twice_with(other.var_files()).map(|(host, before)| {
+                let before = before.map(|forma| declarations(&forma, None));
+                Replay { host, stack: None, before, is_reader: false }
             });
             let label = other.environment().unwrap_or_default().to_owned();
-            self.sharing.push(Neighbour {
-                label,
-                modules: imports.map(|uris| shared_modules(uris, &editable)),
-                replay,
-            });
+            self.sharing.push(Neighbour { label, modules, replay });
         }
         self
     }
@@ -289,7 +279,7 @@ impl Neighbours {
         }
         let (host, before) = self.own.as_deref()?;
         host.set_drafts(edited);
-        Some(self.changed_readers(before, &host.evaluate(&ProjectId::from("")).ok()?.0))
+        Some(self.changed_readers(before, &host.evaluate().ok()?.0))
     }
 
     /// The stacks that look up the forma's outputs, if those differ from two evaluations without the edits.
@@ -369,13 +359,9 @@ impl VariableSearch<'_> {
         (is_declared, None)
     }
 
-    /// A new evaluator of the running command's forma, with two evaluations.
-    fn own(&self) -> Option<(FormaHost, [Forma; 2])> {
-        let FormaInput { file, var_files, properties, command, mode } = *self.input;
-        let context = self.host.context();
-        let given =
-            assignments_from(context, self.forma, &context.var_files(var_files), properties, &[]).ok()?;
-        let host = FormaHost::new(context, file, &given, command, mode).ok()?;
+    /// A new evaluator of the running command's forma with these variable files, and two evaluations.
+    fn twice_with(&self, var_files: &[PathBuf]) -> Option<(FormaHost, [Forma; 2])> {
+        let host = host_with_files(self.host.context(), self.forma, self.input, var_files, &[]).ok()?;
         let before = [host.evaluate_drafts(Vec::new())?, host.evaluate_drafts(Vec::new())?];
         Some((host, before))
     }

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn record_and_check(
     host: &Host,
     forma: &mut Forma,
-    imports: Option<&dyn Fn() -> Vec<String>>,
+    imports: Option<impl Fn() -> Vec<String> + Copy>,
 ) -> Result<(), LoadError> {
     let Some(project) = &host.project else { return Ok(()) };
     for (plugin, schema) in added_versions::extensible(&host.context) {

@@ -3,7 +3,7 @@
 //! Whoever passes values, or selects an environment that has some, wants those checked. Then only secret variables may be
 //! left out.
 
-use super::load::{host_for, with_given};
+use super::load::host_of;
 use super::unchecked::without_notices;
 use super::{Checked, FormaInput, check};
 use crate::context::{Context, Notice};
@@ -88,12 +88,10 @@ fn dummy_values(
         };
         lacking.push(&**name);
     }
-    let context = with_given(&without_notices(context), input);
-    let var_files = context.var_files(input.var_files);
-    let (host, _) = host_for(&context, input, &var_files).ok()?;
+    let host = host_of(&without_notices(context), input)?;
     let examples = host.examples();
     let variables = host.findings().mistakes;
-    let passes_values = !input.properties.is_empty() || !var_files.is_empty();
+    let passes_values = !input.properties.is_empty() || !context.var_files(input.var_files).is_empty();
     let is_secret = |name: &str| variables.iter().any(|variable| variable.flag == name && variable.is_secret);
     let may_dummy_value = |name: &str| examples.contains_key(name) && (!passes_values || is_secret(name));
     lacking.into_iter().all(may_dummy_value).then_some(examples)

@@ -97,10 +97,10 @@ impl LookupReader {
         }
     }
 
-    /// Repeats an evaluation without asking the server: its lookups get the answers of `first`'s last evaluation,
+    /// Repeats an evaluation without asking the server: its lookups get the answers of the last evaluation,
     /// whatever the configuration of its targets.
-    pub(crate) fn repeating<T>(&self, first: &Self, evaluate: impl FnOnce() -> T) -> T {
-        let earlier = first.log.lock().made.clone();
+    pub(crate) fn repeating<T>(&self, evaluate: impl FnOnce() -> T) -> T {
+        let earlier = self.log.lock().made.clone();
         self.log.lock().repeated = Some(earlier);
         let real = std::mem::take(&mut self.lookups.state.lock().unanswered);
         let result = evaluate();

@@ -9,7 +9,7 @@ pub(super) use secrets::secrets_of;
 pub use secrets::{conceal_parameters, conceal_secrets};
 
 use super::host::FormaHost;
-use super::load::{Evaluated, FormaInput, assignments_from, reevaluate};
+use super::load::{Evaluated, FormaInput, evaluate_with, host_with_files};
 use super::neighbours::Neighbours;
 use crate::error::LoadError;
 use formwork_absorb::{Absorbed, Drifted, Guard, Obstacle};
@@ -72,10 +72,9 @@ pub fn evaluate_edited(
         absorbed.files.iter().map(|file| SourceFile::new(file.name.clone(), file.after.as_str())).collect();
     let var_files = host.context().var_files(input.var_files);
     if drafts.iter().all(|draft| !var_files.contains(&draft.name.as_ref().into())) {
-        return reevaluate(host);
+        return evaluate_with(host, &[]);
     }
-    let given = assignments_from(host.context(), forma, &var_files, input.properties, &drafts)?;
-    let edited = FormaHost::new(host.context(), input.file, &given, input.command, input.mode)?;
+    let edited = host_with_files(host.context(), forma, &input, &var_files, &drafts)?;
     edited.set_drafts(&drafts);
-    reevaluate(&edited)
+    evaluate_with(&edited, &[])
 }

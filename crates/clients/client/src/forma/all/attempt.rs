@@ -5,7 +5,7 @@ use super::files::ListedFile;
 use super::graph::Name;
 use crate::context::Context;
 use crate::error::LoadError;
-use crate::forma::load::{load_shared, outline};
+use crate::forma::load::{host_of, load_shared};
 use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::{DUMMY_VALUE, check_with, without_notices};
 use crate::forma::unset::with_dummy_values;
@@ -66,7 +66,8 @@ impl<'a> Evaluator<'a> {
     /// The names that a forma declares, if they can be told without its lookups.
     pub(super) fn outline(&self, listed: &ListedFile) -> Option<BTreeSet<Name>> {
         let context = without_notices(&listed.context).with_lookups(&Lookups::failing());
-        let found = outline(&context, &self.input_for(listed)).filter(|found| !found.stacks.is_empty())?;
+        let found =
+            host_of(&context, &self.input_for(listed))?.outline().filter(|found| !found.stacks.is_empty())?;
         let mut names: BTreeSet<Name> = found.stacks.into_iter().map(Name::Stack).collect();
         names.extend(found.targets.into_iter().map(Name::Target));
         names.extend(found.policies.into_iter().map(Name::Policy));
