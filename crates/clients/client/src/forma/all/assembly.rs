@@ -15,7 +15,7 @@ use crate::forma::Evaluated;
 use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::unchecked_warning;
 use crate::locked_providers::versions_near;
-use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_referent};
+use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_reference};
 use formwork_api::StackOutputs;
 use formwork_core_model::{Diagnostics, ProjectId, RefTarget, SourceMap};
 use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting, wire};
@@ -278,8 +278,8 @@ impl<'a> Assembly<'a> {
         let declared = listed.after.iter().flat_map(|other| self.graph.stacks(*other));
         let mut after: Vec<Arc<str>> = declared.map(Arc::from).collect();
         for output in forma.all_outputs() {
-            for_each_referent(output.value, &mut |to| {
-                if let RefTarget::Resource { stack: Some(stack), .. } = to
+            for_each_reference(output.value, &mut |reference| {
+                if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
                     && self.graph.stacks(at).all(|own| *own != *stack.name)
                     && after.iter().all(|known| **known != *stack.name)
                 {
@@ -649,14 +649,7 @@ impl<'a> Assembly<'a> {
         let exists = |name: &&Name| applied.iter().any(|stack| name.stack() == Some(stack.stack.as_str()));
         let mut outside: BTreeSet<Name> = unresolved.iter().filter(exists).cloned().collect();
         let blockers: Vec<usize> = opaque.iter().copied().filter(|at| self.blocks(*at)).collect();
-        let is_doubtful =
-            |at: &usize| self.entries[*at].earlier.is_none() && self.graph.unresolved(*at).next().is_some();
-        if outside.is_empty()
-            && !blockers.is_empty()
-            && let Some(at) = open.iter().copied().find(is_doubtful)
-        {
-            self.entries[at].is_selected = true;
-            self.conclude(at, self.blocked_by(&blockers));
+        if outside.is_empty() && self.block_one_in_doubt(&open, &blockers) {
             return Ok(None);
         }
         // Let the opaque formae advance first. A missing stack ends the command, so it is the last to be assumed.
@@ -672,15 +665,22 @@ impl<'a> Assembly<'a> {
     fn resolve_states(&mut self, open: &BTreeSet<usize>, states: BTreeSet<Name>) {
         let blockers: Vec<usize> =
             self.positions().filter(|at| self.blocks(*at) && !self.entries[*at].is_evaluated).collect();
-        let is_reader =
-            |at: &usize| self.entries[*at].earlier.is_none() && self.graph.unresolved(*at).next().is_some();
-        match open.iter().copied().find(is_reader).filter(|_| !blockers.is_empty()) {
-            Some(at) => {
-                self.entries[at].is_selected = true;
-                self.conclude(at, self.blocked_by(&blockers));
-            }
-            None => self.graph.assume_outside(states),
+        if !self.block_one_in_doubt(open, &blockers) {
+            self.graph.assume_outside(states);
         }
+    }
+
+    /// Settles the first open forma with an unresolved name as blocked by `blockers`, which may declare that name.
+    /// Returns whether it has.
+    fn block_one_in_doubt(&mut self, open: &BTreeSet<usize>, blockers: &[usize]) -> bool {
+        let is_doubtful =
+            |at: &usize| self.entries[*at].earlier.is_none() && self.graph.unresolved(*at).next().is_some();
+        let Some(at) = open.iter().copied().find(is_doubtful).filter(|_| !blockers.is_empty()) else {
+            return false;
+        };
+        self.entries[at].is_selected = true;
+        self.conclude(at, self.blocked_by(blockers));
+        true
     }
 
     fn unresolved_of(&self, formae: &BTreeSet<usize>) -> BTreeSet<Name> {

@@ -1,6 +1,6 @@
 //! The dependencies between formae: the names that each declares and needs. A forma is identified by its position.
 
-use crate::lookups::{LookupTrace, for_each_referent};
+use crate::lookups::{LookupTrace, for_each_reference};
 use formwork_core_model::RefTarget;
 use formwork_forma::Forma;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,14 +61,12 @@ impl Name {
             });
         };
         for resource in &forma.resources {
-            for_each_referent(&resource.properties, &mut add);
             resource.lifecycle.depends_on.iter().for_each(&mut add);
         }
-        for target in &forma.targets {
-            for_each_referent(&target.config, &mut add);
-        }
-        for output in forma.all_outputs() {
-            for_each_referent(output.value, &mut add);
+        let properties = forma.resources.iter().map(|resource| &resource.properties);
+        let configs = forma.targets.iter().map(|target| &target.config);
+        for value in properties.chain(configs).chain(forma.all_outputs().map(|output| output.value)) {
+            for_each_reference(value, &mut |reference| add(&reference.to));
         }
         names.extend(forma.known_stacks.iter().map(|known| Self::Stack(known.label.to_string())));
         names.extend(forma.known_targets.iter().map(|known| Self::Target(known.label.to_string())));

@@ -1,7 +1,8 @@
 //! The values that roots take from other stacks by reference. Terraform cannot plan a root while one of them is unknown.
 
+use crate::lookups::for_each_reference;
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{Expr, ExprLeaf, Part, Ref, RefTarget};
+use formwork_core_model::{Expr, ExprLeaf, Ref, RefTarget};
 use formwork_forma::Forma;
 
 /// A reference in a root's properties to a resource of another stack.
@@ -17,7 +18,11 @@ impl RootInput {
         let mut found = Vec::new();
         for call in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
             if CallView::new(&call.properties).is_root() {
-                add(&call.properties, &mut found);
+                for_each_reference(&call.properties, &mut |reference| {
+                    if let RefTarget::Resource { stack: Some(key), .. } = &reference.to {
+                        found.push(Self { stack: key.name.to_string(), reference: reference.clone() });
+                    }
+                });
             }
         }
         found
@@ -31,25 +36,4 @@ impl RootInput {
     pub(super) fn value(&self) -> Expr {
         Expr::Leaf(ExprLeaf::Ref(self.reference.clone()))
     }
-}
-
-fn add(value: &Expr, found: &mut Vec<RootInput>) {
-    let input = |reference: &Ref| match &reference.to {
-        RefTarget::Resource { stack: Some(key), .. } => {
-            Some(RootInput { stack: key.name.to_string(), reference: reference.clone() })
-        }
-        _ => None,
-    };
-    value.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Ref(reference) => found.extend(input(reference)),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    found.extend(input(reference));
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => add(inner, found),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    });
 }
