@@ -140,9 +140,7 @@ impl Context {
     /// The versions of providers that the program's requests ask for, by the names of their plugins. A lock file that
     /// cannot be read names none; evaluating a forma reports it.
     pub fn provider_versions(&self) -> BTreeMap<String, String> {
-        let of_subject = self.subject.as_ref().and_then(|path| versions_near(&path.canonicalize().ok()?));
-        let mut versions =
-            of_subject.or_else(|| versions_near(&std::env::current_dir().ok()?)).unwrap_or_default();
+        let mut versions = self.pkl_project().and_then(|root| versions_near(&root)).unwrap_or_default();
         versions.extend(self.provider_overrides.clone());
         versions
     }

@@ -1,8 +1,8 @@
 //! The parts of `formwork.lock` that choose among a plugin's installed versions, or pin its files. A session needs
 //! them without the rest of a project.
 
+use crate::project_file::nearest_project;
 use formwork_plugin_host::{PluginIndex, PublishedArchives};
-use pkl_project::PROJECT_FILE;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -70,45 +70,32 @@ impl Provenance {
 /// The locked versions of providers in the nearest project from a path upwards, by the names of their plugins. `None` if
 /// there is no project. A lock file that cannot be read names none.
 pub(crate) fn versions_near(path: &Path) -> Option<BTreeMap<String, String>> {
-    let root = path.ancestors().find(|directory| directory.join(PROJECT_FILE).is_file())?;
-    let lock = read(root);
-    let plugins = lock["plugins"].as_object().into_iter().flatten();
-    let providers = plugins.filter(|(_, entry)| entry["provider"].is_object());
-    Some(
-        providers
-            .filter_map(|(name, entry)| Some((name.clone(), entry["version"].as_str()?.to_owned())))
-            .collect(),
-    )
+    Some(pins_in(&nearest_project(path)?, "version", |entry| entry["provider"].is_object()))
 }
 
 /// The locked versions of the other plugins of the project in `root`, by their names.
 pub(crate) fn plugin_versions_in(root: &Path) -> BTreeMap<String, String> {
-    let lock = read(root);
-    let plugins = lock["plugins"].as_object().into_iter().flatten();
-    plugins
-        .filter(|(_, entry)| !entry["provider"].is_object())
-        .filter_map(|(name, entry)| Some((name.clone(), entry["version"].as_str()?.to_owned())))
-        .collect()
+    pins_in(root, "version", |entry| !entry["provider"].is_object())
 }
 
 /// The locked archives of the project in `root`, by the names of their plugins.
 pub(crate) fn archives_in(root: &Path) -> BTreeMap<String, PublishedArchives> {
-    pins_in(root, "archives")
+    pins_in(root, "archives", |_| true)
 }
 
 /// The locked digests of schemas of the project in `root`, by the names of their plugins.
 pub(crate) fn schemas_in(root: &Path) -> BTreeMap<String, String> {
-    pins_in(root, "schema")
+    pins_in(root, "schema", |_| true)
 }
 
-/// One member of each plugin that has it. A lock file that cannot be read has none.
-fn pins_in<T: DeserializeOwned>(root: &Path, member: &str) -> BTreeMap<String, T> {
-    let lock = read(root);
-    let plugins = lock["plugins"].as_object().into_iter().flatten();
-    plugins.filter_map(|(name, entry)| Some((name.clone(), T::deserialize(&entry[member]).ok()?))).collect()
-}
-
-fn read(root: &Path) -> Value {
+/// One member of each wanted plugin that has it. A lock file that cannot be read has none.
+fn pins_in<T: DeserializeOwned>(
+    root: &Path,
+    member: &str,
+    is_wanted: fn(&Value) -> bool,
+) -> BTreeMap<String, T> {
     let text = formwork_diagnostics::text::read(root.join(FILE)).unwrap_or_default();
-    serde_json::from_str(&text).unwrap_or_default()
+    let lock: Value = serde_json::from_str(&text).unwrap_or_default();
+    let plugins = lock["plugins"].as_object().into_iter().flatten().filter(|(_, entry)| is_wanted(entry));
+    plugins.filter_map(|(name, entry)| Some((name.clone(), T::deserialize(&entry[member]).ok()?))).collect()
 }

@@ -14,6 +14,7 @@ use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
 use formwork_core_model::{SourceFile, SourceMap};
 use formwork_forma::{Forma, Invalid, SourceInputs, versions};
+use formwork_plugin_host::SchemaPackages;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -200,7 +201,7 @@ pub(super) fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Resu
 pub fn check_versions(context: &Context, forma: &Forma) -> Result<(), LoadError> {
     // Evaluating needs no data directory, and without one nothing is installed.
     let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return Ok(()) };
-    let schemas = plugins::versioned_schemas(context, &data_dir)?;
+    let schemas = SchemaPackages::versioned(&plugins::schema_options(context, &data_dir)?);
     let found = versions::check(forma, versions::Configs::new(), &schemas).map_err(UsageError::Versions)?;
     if found.has_errors() {
         Err(Invalid { found, source_map: forma.redacted_source() }.into())

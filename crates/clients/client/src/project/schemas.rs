@@ -128,16 +128,11 @@ fn installed(
 ) -> Result<Vec<InstalledSchema>, SchemaError> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config);
-    let found = data_dir.and_then(|data_dir| {
-        plugins::installed_schemas(
-            context,
-            &data_dir,
-            &names,
-            lock.provider_versions(),
-            lock.plugin_versions(),
-        )
-    });
-    found.map_err(|error| SchemaError::Lookup(Box::new(error)))
+    let options = data_dir.and_then(|data_dir| plugins::schema_options(context, &data_dir));
+    let mut options = options.map_err(|error| SchemaError::Lookup(Box::new(error)))?;
+    options.versions = plugins::fixed(lock.provider_versions());
+    options.locked_versions = lock.plugin_versions();
+    Ok(InstalledSchema::named(&options, &names))
 }
 
 /// The installed schemas of these names, apart from `@formae`.

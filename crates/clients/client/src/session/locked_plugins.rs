@@ -1,13 +1,13 @@
 //! Compares a project's lock with the plugins that will run: those that this process loads, or the server's.
 
 use super::Session;
-use super::plugins::installed_schemas;
+use super::plugins::schema_options;
 use crate::context::{Context, Notice};
 use crate::error::{SchemaError, SessionError};
 use crate::locked_providers::{self, FILE};
 use formwork_api::{ClientError, HttpMethod, InstalledPlugin, TransportError};
 use formwork_config::{DataDir, Environment};
-use formwork_plugin_host::chosen_below_highest;
+use formwork_plugin_host::{InstalledSchema, chosen_below_highest};
 use std::collections::BTreeMap;
 
 /// Fails if an installed plugin is not from an archive that the context's project has locked. Such a plugin is never
@@ -15,8 +15,7 @@ use std::collections::BTreeMap;
 pub(super) fn require_locked(context: &Context, data_dir: &DataDir) -> Result<(), SessionError> {
     let Some(root) = context.pkl_project() else { return Ok(()) };
     for (name, archives) in locked_providers::archives_in(&root) {
-        let installed =
-            installed_schemas(context, data_dir, &[name.as_str()], BTreeMap::new(), versions_of(context))?;
+        let installed = InstalledSchema::named(&schema_options(context, data_dir)?, &[name.as_str()]);
         if let Some(other) = installed.into_iter().find(|schema| !schema.origin.satisfies(&archives)) {
             return Err(SessionError::UnlockedPlugin {
                 lock: root.join(FILE),

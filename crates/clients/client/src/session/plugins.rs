@@ -15,7 +15,7 @@ use formwork_core_model::{PluginHints, TypeRules as _};
 use formwork_forma::extract::PklWriter;
 use formwork_plugin_host::{
     ChosenVersions, HostOptions, IndexedVersion, InstalledSchema, OutputObserver, Plugin, PluginOptions,
-    PluginOrigin, Plugins, SchemaPackages, schema_digest,
+    PluginOrigin, Plugins, schema_digest,
 };
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
@@ -106,7 +106,7 @@ pub(super) fn load_on_host<'a>(
 }
 
 /// A choice of providers' versions, by plugin name, that is the same for every request.
-fn fixed(versions: BTreeMap<String, String>) -> ChosenVersions {
+pub(crate) fn fixed(versions: BTreeMap<String, String>) -> ChosenVersions {
     ChosenVersions::new(move |plugin| versions.get(plugin).cloned())
 }
 
@@ -301,27 +301,18 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
     }
 }
 
-/// The installed and built-in schemas with these names that a project can depend on, without starting a plugin. Each
-/// is that of the locked version, if that is installed.
+/// The options for reading the schemas of installed and built-in plugins without starting one. A schema is that of the
+/// version in the lock of the context's project, if that is installed.
 ///
 /// # Errors
 /// The same as [`load`].
-pub(crate) fn installed_schemas(
-    context: &Context,
-    data_dir: &DataDir,
-    names: &[&str],
-    providers: BTreeMap<String, String>,
-    locked_versions: BTreeMap<String, String>,
-) -> Result<Vec<InstalledSchema>, SessionError> {
+pub(crate) fn schema_options(context: &Context, data_dir: &DataDir) -> Result<HostOptions, SessionError> {
     let built_in = (context.built_in)(data_dir);
-    let versions = fixed(providers);
-    Ok(InstalledSchema::named(
-        &HostOptions { built_in, versions, locked_versions, ..host_options(settings(data_dir)?, None) },
-        names,
-    ))
+    let locked_versions = locked_plugins::versions_of(context);
+    Ok(HostOptions { built_in, locked_versions, ..host_options(settings(data_dir)?, None) })
 }
 
-/// Like [`installed_schemas`], for every plugin whose name is wanted, with the providers in the versions of the context's project.
+/// The schema of every plugin whose name is wanted, with the providers in the versions of the context's project.
 ///
 /// # Errors
 /// The data directory cannot be located, or its `plugins.json` cannot be used.
@@ -330,26 +321,9 @@ pub(crate) fn schemas_where(
     is_wanted: &dyn Fn(&str) -> bool,
 ) -> Result<Vec<InstalledSchema>, SessionError> {
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config)?;
-    let built_in = (context.built_in)(&data_dir);
-    let versions = fixed(context.provider_versions());
-    let locked_versions = locked_plugins::versions_of(context);
     let options =
-        HostOptions { built_in, versions, locked_versions, ..host_options(settings(&data_dir)?, None) };
+        HostOptions { versions: fixed(context.provider_versions()), ..schema_options(context, &data_dir)? };
     let names = InstalledSchema::plugin_names(&options);
     let names: Vec<&str> = names.iter().map(String::as_str).filter(|name| is_wanted(name)).collect();
     Ok(InstalledSchema::named(&options, &names))
-}
-
-/// The installed and built-in schema packages that have versions, without starting a plugin.
-///
-/// # Errors
-/// The same as [`load`].
-pub(crate) fn versioned_schemas(
-    context: &Context,
-    data_dir: &DataDir,
-) -> Result<SchemaPackages, SessionError> {
-    let built_in = (context.built_in)(data_dir);
-    let locked_versions = locked_plugins::versions_of(context);
-    let options = HostOptions { built_in, locked_versions, ..host_options(settings(data_dir)?, None) };
-    Ok(SchemaPackages::versioned(&options))
 }
