@@ -41,6 +41,7 @@ pub mod pkl;
 pub mod plan_rules;
 pub mod project;
 mod project_file;
+pub mod reads;
 pub mod roots;
 pub mod session;
 pub mod settings;

@@ -12,7 +12,6 @@ use formwork_api::view::decode;
 use formwork_api::{Client, FormationRevision, HttpMethod, Page, StackOutputs, StateEntry};
 use formwork_client::forma::{AppliedStack, Neighbours};
 use formwork_client::project::Project;
-use formwork_client::project::id::Source;
 use formwork_core_model::{SourceFile, mask, same};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -59,13 +58,7 @@ pub(super) async fn stacks(session: &Session, arguments: &Drift) -> Result<Vec<A
     let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
     let stacks: Vec<StackOutputs> = get(session, "/outputs", &query).await?.unwrap_or_default();
     let entries: Vec<StateEntry> = get(session, "/state", &query).await?.unwrap_or_default();
-    let applied = |stack: StackOutputs| {
-        let own = entries.iter().filter(|entry| entry.stack == stack.stack);
-        let resources = own.map(|entry| (entry.type_name.clone(), entry.label.clone())).collect();
-        let source = Source { project: stack.source_project, file: stack.source_file };
-        AppliedStack { label: stack.stack, source, environment: stack.source_environment, resources }
-    };
-    Ok(stacks.into_iter().map(applied).collect())
+    Ok(AppliedStack::from_listings(stacks, &entries))
 }
 
 /// The project's other environments of which these stacks show nothing.

@@ -17,6 +17,7 @@ use crate::project::id::Source;
 use crate::project_file::Project;
 use crate::settings::Assignment;
 use formwork_absorb::difference;
+use formwork_api::{StackOutputs, StateEntry};
 use formwork_core_model::{Json, SourceFile};
 use formwork_forma::{Forma, LookupKind, wire};
 use pkl_core::reader::file_path;
@@ -43,6 +44,17 @@ pub struct AppliedStack {
 }
 
 impl AppliedStack {
+    /// The stacks that `/outputs` lists, each with its entries of `/state`.
+    pub fn from_listings(stacks: Vec<StackOutputs>, entries: &[StateEntry]) -> Vec<Self> {
+        let applied = |stack: StackOutputs| {
+            let own = entries.iter().filter(|entry| entry.stack == stack.stack);
+            let resources = own.map(|entry| (entry.type_name.clone(), entry.label.clone())).collect();
+            let source = Source { project: stack.source_project, file: stack.source_file };
+            Self { label: stack.stack, source, environment: stack.source_environment, resources }
+        };
+        stacks.into_iter().map(applied).collect()
+    }
+
     /// The environments of a project that have one of these stacks.
     pub fn environments(stacks: &[Self], project: &Project) -> Vec<String> {
         let own = stacks.iter().filter(|stack| stack.source.project.as_deref() == Some(project.id()));

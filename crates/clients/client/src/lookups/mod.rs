@@ -12,6 +12,7 @@ pub(crate) use gate::{Gate, LookupTrace, StackSource, Stop, UnknownOutputs, for_
 pub(crate) use reader::{LookupReader, diagnostic};
 pub(crate) use targets::InformedSources;
 
+use crate::reads;
 use formwork_api::view::decode;
 use formwork_api::{
     Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, StackOutputs, TransportError,
@@ -125,10 +126,13 @@ impl Lookups {
         let source = self.source.clone();
         Box::pin(async move {
             let AnswerSource::Server(server) = source else { return Ok(Vec::new()) };
-            let query: Vec<_> =
-                server.options.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
-            let answer = server.client.request(HttpMethod::Get, "/outputs", &query, None).await?;
-            Ok(decode::<Option<Vec<StackOutputs>>>(&answer.body.unwrap_or_default())?.unwrap_or_default())
+            let stacks = reads::get::<Option<_>>(
+                &server.client,
+                "/outputs",
+                &[],
+                server.options.project_id.as_deref(),
+            );
+            Ok(stacks.await?.unwrap_or_default())
         })
     }
 

@@ -1,8 +1,8 @@
 //! Answers the questions that the sources of a forma ask about their targets, such as a cluster's capabilities.
 
 use super::{AnswerSource, Lookups, Server};
-use formwork_api::view::decode;
-use formwork_api::{FormaResource, HttpMethod, LookupRequest};
+use crate::reads;
+use formwork_api::{FormaResource, LookupRequest};
 use formwork_core_model::{Json, Secret};
 use formwork_forma::expansion::{
     Expander, Expansion, ExpansionContext, SourceCall, StoredResource, TargetAnswer, TargetReader,
@@ -287,13 +287,10 @@ fn question(call: &SourceCall<'_>, type_name: &str) -> LookupRequest {
     question
 }
 
-/// Asks the server for the resources that match a query. `None` if the request fails.
+/// The stored resources that match a query; `None` if they cannot be listed.
 fn stored_resources(server: &Server, query: &str) -> Option<Vec<FormaResource>> {
-    let mut parameters = vec![("query", query)];
-    parameters.extend(server.options.project_id.as_deref().map(|id| ("project_id", id)));
-    let answer =
-        server.runtime.block_on(server.client.request(HttpMethod::Get, "/resources", &parameters, None));
-    decode(&answer.ok()?.body?).ok()
+    let project_id = server.options.project_id.as_deref();
+    server.runtime.block_on(reads::get(&server.client, "/resources", &[("query", query)], project_id)).ok()
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use super::{Need, Session};
 use crate::context::{BoxFuture, Context};
 use crate::error::{LocalFiles, ProjectError, SessionError};
 use crate::project_file::Project;
-use formwork_api::{Client, HttpMethod, StackOutputs};
+use crate::reads::get;
+use formwork_api::{Client, StackOutputs};
 use formwork_config::{ConfigError, DataDir, Database, Environment, Settings};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +80,10 @@ impl Session {
             let mut missing = Vec::new();
             if let Planned::Stacks { labels, former } = planned {
                 // If the list cannot be read, the plan says why, or the caller may only apply.
-                let Some(known) = stacks(self.client(), project_id).await else { return Ok(()) };
+                let Ok(known) = get::<Vec<StackOutputs>>(self.client(), "/outputs", &[], project_id).await
+                else {
+                    return Ok(());
+                };
                 for label in labels {
                     let names = [*label, former.get(label).copied().unwrap_or(*label)];
                     if known.iter().all(|outputs| !names.contains(&outputs.stack.as_str())) {
@@ -112,17 +116,6 @@ impl Session {
     }
 }
 
-/// Sends a `GET` request, and returns the response's body. `None` if it fails.
-async fn get(client: &Client, path: &str, query: &[(&str, &str)], project_id: Option<&str>) -> Option<Value> {
-    let query: Vec<_> = query.iter().copied().chain(project_id.map(|id| ("project_id", id))).collect();
-    client.request(HttpMethod::Get, path, &query, None).await.ok()?.body
-}
-
-/// The stacks of a state. Unlike `/stacks`, this route does not read their resources.
-async fn stacks(client: &Client, project_id: Option<&str>) -> Option<Vec<StackOutputs>> {
-    serde_json::from_value(get(client, "/outputs", &[], project_id).await?).ok()
-}
-
 /// The first of these stacks that a state has, unless it is another project's or another environment's.
 async fn own_stack(client: &Client, project: &Project, labels: &[&str]) -> Option<String> {
     let is_own = |outputs: &StackOutputs| {
@@ -130,15 +123,12 @@ async fn own_stack(client: &Client, project: &Project, labels: &[&str]) -> Optio
             && outputs.source_project.as_deref().is_none_or(|id| id == project.id())
             && outputs.source_environment.as_deref().is_none_or(|name| Some(name) == project.environment())
     };
-    stacks(client, None)
-        .await?
-        .into_iter()
-        .find(is_own)
-        .map(|outputs| format!("the stack `{}`", outputs.stack))
+    let stacks: Vec<StackOutputs> = get(client, "/outputs", &[], None).await.ok()?;
+    stacks.into_iter().find(is_own).map(|outputs| format!("the stack `{}`", outputs.stack))
 }
 
 /// Whether a state has a formation with this name. `None` if the request fails.
 async fn has_formation(client: &Client, name: &str, project_id: Option<&str>) -> Option<bool> {
-    let page = get(client, "/formations", &[("name", name)], project_id).await?;
+    let page: Value = get(client, "/formations", &[("name", name)], project_id).await.ok()?;
     Some(page["data"].as_array()?.iter().any(|formation| formation["name"] == name))
 }

@@ -5,7 +5,8 @@ use super::plugins::schema_options;
 use crate::context::{Context, Notice};
 use crate::error::{SchemaError, SessionError};
 use crate::locked_providers::{self, FILE};
-use formwork_api::{ClientError, HttpMethod, InstalledPlugin, TransportError};
+use crate::reads::get;
+use formwork_api::{ClientError, InstalledPlugin};
 use formwork_config::{DataDir, Environment};
 use formwork_plugin_host::{InstalledSchema, chosen_below_highest};
 use std::collections::BTreeMap;
@@ -81,7 +82,7 @@ impl Session {
         if versions.is_empty() {
             return Ok(None);
         }
-        let served = match self.served_plugins().await {
+        let served = match get::<Vec<InstalledPlugin>>(&self.client, "/plugins", &[], None).await {
             Err(_) if archives.is_empty() && schemas.is_empty() => return Ok(None),
             served => served?,
         };
@@ -104,12 +105,5 @@ impl Session {
             context.notify(Notice::LockedPlugin(&mismatch.to_string()));
         }
         Ok(None)
-    }
-
-    async fn served_plugins(&self) -> Result<Vec<InstalledPlugin>, ClientError> {
-        let answer = self.client.request(HttpMethod::Get, "/plugins", &[], None).await?;
-        let status = answer.status;
-        let unexpected = |source| TransportError::Unexpected { status, source: Some(source) };
-        Ok(serde_json::from_value(answer.body.unwrap_or_default()).map_err(unexpected)?)
     }
 }

@@ -8,13 +8,12 @@ use super::live::Stacks;
 use super::{Check, Finding, with_causes};
 use formwork_api::view::decode;
 use formwork_api::{
-    Client, ClientError, Detail, GraphForma, HttpMethod, LastSync, ResourceDiff, SourcePlace, StackOutputs,
-    StateEntry,
+    Client, ClientError, Detail, GraphForma, HttpMethod, LastSync, ResourceDiff, SourcePlace, StateEntry,
 };
 use formwork_client::context::BoxFuture;
 use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::forma::AppliedStack;
-use formwork_client::project::id::Source;
+use formwork_client::reads;
 use formwork_client::session::{Need, Session};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange};
 use formwork_forma::{Forma, wire};
@@ -244,37 +243,23 @@ impl Check<'_> {
             return Ok(ServerValidation::Valid(found, Stacks::default()));
         }
         let entries: Vec<StateEntry> = self.list(client, "/state").await?;
-        let applied = |stack: StackOutputs| {
-            let own = entries.iter().filter(|entry| entry.stack == stack.stack);
-            let resources = own.map(|entry| (entry.type_name.clone(), entry.label.clone())).collect();
-            let source = Source { project: stack.source_project, file: stack.source_file };
-            AppliedStack { label: stack.stack, source, environment: stack.source_environment, resources }
-        };
-        let stacks: Vec<StackOutputs> = self.list(client, "/outputs").await?;
-        let unseen = self.unseen_environments(&stacks);
-        Ok(ServerValidation::Valid(
-            found,
-            Stacks { applied: stacks.into_iter().map(applied).collect(), unseen },
-        ))
+        let applied = AppliedStack::from_listings(self.list(client, "/outputs").await?, &entries);
+        let unseen = self.unseen_environments(&applied);
+        Ok(ServerValidation::Valid(found, Stacks { applied, unseen }))
     }
 
     /// The project's other environments that have none of these stacks.
-    fn unseen_environments(&self, stacks: &[StackOutputs]) -> Vec<String> {
+    fn unseen_environments(&self, stacks: &[AppliedStack]) -> Vec<String> {
         let Ok(Some(project)) = self.unconfined.project() else { return Vec::new() };
-        let own = stacks.iter().filter(|declared| declared.source_project.as_deref() == Some(project.id()));
-        let seen: Vec<&str> = own
-            .filter_map(|declared| declared.source_environment.as_deref())
-            .chain(project.environment())
-            .collect();
-        project.environments().into_iter().filter(|name| !seen.contains(&name.as_str())).collect()
+        let mut seen = AppliedStack::environments(stacks, project);
+        seen.extend(project.environment().map(str::to_owned));
+        project.environments().into_iter().filter(|name| !seen.contains(name)).collect()
     }
 
     /// Gets a list from the server. As for `drift --absorb`, a list that the user may not read counts as empty.
     async fn list<T: DeserializeOwned>(&self, client: &Client, path: &str) -> Result<Vec<T>, String> {
-        let query: Vec<_> =
-            self.job.settings.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
-        match client.request(HttpMethod::Get, path, &query, None).await {
-            Ok(answer) => decode(&answer.body.unwrap_or_default()).map_err(|error| error.to_string()),
+        match reads::get(client, path, &[], self.job.settings.project_id.as_deref()).await {
+            Ok(listed) => Ok(listed),
             Err(ClientError::Api(error)) if error.status == 403 => Ok(Vec::new()),
             Err(error) => Err(with_causes(&error)),
         }
