@@ -148,20 +148,32 @@ impl Host {
         let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = admin_token::random();
         control.tokens.admin_token(&token, "nowhere").await?;
-        let client = in_process(context, &control, &agents, token.clone());
-        Ok(Self {
+        Ok(Self::new(context, control, agents, token, plugins))
+    }
+
+    /// A host for its own command, which holds no lock and does not listen. Its client calls the routes directly, as the
+    /// administrator.
+    fn new(
+        context: &Context,
+        control: Arc<Control>,
+        agents: Agents,
+        token: Secret<String>,
+        plugins: Arc<Plugins>,
+    ) -> Self {
+        let router = formwork_server::local_router(control.clone(), server_options(context, &agents));
+        Self {
             context: context.clone(),
             resumer: Resumer::new(context.clone(), control.clone()),
             role: Role::Command,
             control,
             agents,
-            client,
+            client: Client::in_process(router).with_bearer(Some(token.clone())),
             token,
             server: Mutex::new(None),
             plugins,
             _console_lock: None,
             lock: None,
-        })
+        }
     }
 
     /// Records an instance key in a new store, which thereby counts as a state.
@@ -265,32 +277,14 @@ impl Host {
             if let Some((address, tls)) = listen {
                 listeners.tcp(address, exposure(&control, settings).await?, tls).await?;
             }
-            let options = ServerOptions {
-                sign_on,
-                console: context.console,
-                exporter: context.exporter,
-                plan_exporter: context.plan_exporter,
-                ..agents.server_options()
-            };
+            let options =
+                ServerOptions { sign_on, console: context.console, ..server_options(context, &agents) };
             Some(Serving::start(&control, &plugins, listeners, settings, options))
         } else {
             None
         };
-        let server = Mutex::new(server);
-        let client = in_process(context, &control, &agents, token.clone());
-        Ok(Some(Self {
-            context: context.clone(),
-            resumer: Resumer::new(context.clone(), control.clone()),
-            role,
-            control,
-            agents,
-            client,
-            token,
-            server,
-            plugins,
-            _console_lock: console,
-            lock: Some(lock),
-        }))
+        let host = Self::new(context, control, agents, token, plugins);
+        Ok(Some(Self { role, server: Mutex::new(server), _console_lock: console, lock: Some(lock), ..host }))
     }
 
     /// Resumes, as an agent, the operations that dead processes left unfinished, and reports them.
@@ -498,7 +492,6 @@ impl Serving {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
             shutdown: shutdown.clone(),
-            monitor: telemetry::for_server(),
             schemas: Some(Arc::new(InstalledSchemas(Arc::clone(plugins)))),
             trusted_proxies: settings.trusted_proxies.clone(),
             has_shared_socket: settings.confinement.accepted_risks.contains(&Risk::HostSockets),
@@ -608,15 +601,14 @@ async fn open_with(
     Ok((control, agents))
 }
 
-/// A client that calls the server's routes directly, without a socket.
-fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token: Secret<String>) -> Client {
-    let options = ServerOptions {
+/// The options that the routes have both in this process and behind a listener.
+fn server_options(context: &Context, agents: &Agents) -> ServerOptions {
+    ServerOptions {
         monitor: telemetry::for_server(),
         exporter: context.exporter,
         plan_exporter: context.plan_exporter,
         ..agents.server_options()
-    };
-    Client::in_process(formwork_server::local_router(control.clone(), options)).with_bearer(Some(token))
+    }
 }
 
 /// The options for `Control`. The concurrent calls are limited to a quarter of the limit on open files.

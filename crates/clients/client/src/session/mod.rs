@@ -61,7 +61,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A connection to a server. Call [`Session::leave`] before dropping it, or its operations are interrupted.
 pub struct Session {
     client: Client,
-    location: Server,
+    /// The data directory: its agent, or this process. `None` for a server at a configured address.
+    local: Option<Arc<LocalServer>>,
     address: Option<String>,
     /// Whether the state is the one that the project names.
     is_project_state: bool,
@@ -71,50 +72,34 @@ pub struct Session {
     source: Vec<(&'static str, String)>,
 }
 
-#[derive(Clone)]
-enum Server {
-    /// A server at a configured address.
-    Remote,
-    /// The data directory: its agent, or this process.
-    Local(Arc<LocalServer>),
-}
-
-impl Server {
-    /// The server in this process, if there is one.
-    fn host(&self) -> Option<&Host> {
-        match self {
-            Self::Remote => None,
-            Self::Local(server) => server.host(),
-        }
-    }
-}
-
 /// The work that a session runs in this process. It keeps the store open until it is dropped.
 #[derive(Clone)]
-pub struct OwnWork(Server);
+pub struct OwnWork(Option<Arc<LocalServer>>);
 
 impl OwnWork {
+    fn host(&self) -> Option<&Host> {
+        self.0.as_ref()?.host()
+    }
+
     /// The operations that are running.
     pub fn operations(&self) -> Vec<OperationId> {
-        self.0.host().map_or_default(Host::running)
+        self.host().map_or_default(Host::running)
     }
 
     /// Waits until this process stores an event of an operation. It never returns while there is a server.
     pub async fn next_event(&self) {
-        match &self.0 {
-            Server::Remote => std::future::pending().await,
-            Server::Local(server) => server.hosting().await.next_event().await,
-        }
+        let Some(server) = &self.0 else { return std::future::pending().await };
+        server.hosting().await.next_event().await;
     }
 
     /// Whether it is only a wait for the calls of a killed process.
     pub fn only_awaits_killed_calls(&self) -> bool {
-        self.0.host().is_some_and(|host| host.resumer().only_awaits_killed_calls())
+        self.host().is_some_and(|host| host.resumer().only_awaits_killed_calls())
     }
 
     /// Whether an operation or the work of a deployed agent is running.
     pub fn is_busy(&self) -> bool {
-        self.0.host().is_some_and(Host::is_busy)
+        self.host().is_some_and(Host::is_busy)
     }
 }
 
@@ -159,7 +144,7 @@ impl Session {
                 if is_state_optional && let Err(error @ ClientError::Transport(_)) = probe(&client).await {
                     return Self::without_state(context, &error).await;
                 }
-                Self::new(context, client, Server::Remote)
+                Self::new(context, client, None)
             }
             Destination::Store { token, .. } => {
                 let settings = destination.settings()?;
@@ -203,7 +188,7 @@ impl Session {
         let server = Arc::new(LocalServer::new(context.clone(), settings, need));
         server.enter().await?;
         let client = Client::located(Arc::new(Requests(server.clone()))).with_bearer(server.token(token)?);
-        Ok(Self::new(context, client, Server::Local(server)))
+        Ok(Self::new(context, client, Some(server)))
     }
 
     /// A session on an empty store in memory, for a command that only checks a file while its project's state is out of
@@ -223,25 +208,18 @@ impl Session {
             let host = Host::in_memory(context, &settings).await?;
             let client = host.client().clone();
             let server = LocalServer::of_host(context.clone(), settings, host);
-            Ok(Self::new(context, client, Server::Local(Arc::new(server))))
+            Ok(Self::new(context, client, Some(Arc::new(server))))
         })
     }
 
-    fn new(context: &Context, client: Client, location: Server) -> Self {
+    fn new(context: &Context, client: Client, local: Option<Arc<LocalServer>>) -> Self {
         let ephemeral = context.ephemeral.clone();
-        let is_embedded = location.host().is_some();
+        let is_embedded = local.as_ref().is_some_and(|server| server.host().is_some());
         let client = client
             .with_ephemeral_values(move || ephemeral.header(is_embedded))
             .with_traceparent(telemetry::traceparent())
             .with_provider_versions(&context.provider_versions());
-        Self {
-            client,
-            location,
-            address: None,
-            is_project_state: false,
-            origin: Vec::new(),
-            source: Vec::new(),
-        }
+        Self { client, local, address: None, is_project_state: false, origin: Vec::new(), source: Vec::new() }
     }
 
     /// Makes its writes report where they come from. See [`collect`](crate::source_report::collect).
@@ -315,10 +293,7 @@ impl Session {
     /// # Errors
     /// The server of the data directory has another cloud profile than this process.
     pub fn check_profile(&self) -> Result<(), SessionError> {
-        match &self.location {
-            Server::Remote => Ok(()),
-            Server::Local(server) => server.check_profile(),
-        }
+        self.local.as_ref().map_or(Ok(()), |server| server.check_profile())
     }
 
     /// The client that sends the session's requests.
@@ -337,24 +312,20 @@ impl Session {
     }
 
     fn host(&self) -> Option<&Host> {
-        self.location.host()
+        self.local.as_ref()?.host()
     }
 
     /// The work that runs in this process, now and later.
     pub fn own_work(&self) -> OwnWork {
-        OwnWork(self.location.clone())
+        OwnWork(self.local.clone())
     }
 
     /// Keeps an operation going while the command follows it: if its process dies and no server takes it over, this one
     /// does. It returns only if the operation cannot end, with the reason.
     pub fn attend<'a>(&'a self, operation: &'a str, involvement: Involvement) -> BoxFuture<'a, SessionError> {
         Box::pin(async move {
-            match &self.location {
-                Server::Remote => std::future::pending().await,
-                Server::Local(server) => {
-                    server.hosting().await.resumer().attend(&operation.into(), involvement).await
-                }
-            }
+            let Some(server) = &self.local else { return std::future::pending().await };
+            server.hosting().await.resumer().attend(&operation.into(), involvement).await
         })
     }
 
@@ -366,7 +337,7 @@ impl Session {
     /// The store can't be read or written.
     pub fn catch_up(&self) -> BoxFuture<'_, Result<(), SessionError>> {
         Box::pin(async move {
-            let Server::Local(server) = &self.location else { return Ok(()) };
+            let Some(server) = &self.local else { return Ok(()) };
             let Some(host) = server.writing_host() else { return Ok(()) };
             match tokio::join!(host.resumer().catch_up(), host.purge()).0 {
                 // A job that only plans may have no permission to write to its bucket.
@@ -387,8 +358,9 @@ impl Session {
     /// The store can't be read or written.
     pub fn release<'a>(&'a self, holder: Option<&'a str>) -> BoxFuture<'a, Result<bool, SessionError>> {
         Box::pin(async move {
-            let Server::Local(server) = &self.location else { return Ok(false) };
-            let Some(host) = server.writing_host() else { return Ok(false) };
+            let Some(host) = self.local.as_deref().and_then(LocalServer::writing_host) else {
+                return Ok(false);
+            };
             host.resumer().release(holder).await
         })
     }
