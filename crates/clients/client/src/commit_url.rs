@@ -1,14 +1,12 @@
 //! The web page of the commit that a review is submitted from.
 
 use formwork_http::Url;
-use std::path::Path;
-use std::process::{Command, Stdio};
 
-/// The page of `commit`, which is checked out in `directory`. Without a commit, it is that of the CI job.
-pub(crate) fn find(directory: &Path, commit: Option<&str>) -> Option<String> {
+/// The page of `commit`, whose checkout has the URL `remote`. Without a commit, it is that of the CI job.
+pub(crate) fn find(commit: Option<&str>, remote: impl FnOnce() -> Option<String>) -> Option<String> {
     of_ci(commit, |name| std::env::var(name).ok()).or_else(|| {
         let commit = commit?;
-        of_remote(&remote(directory)?, commit)
+        of_remote(&remote()?, commit)
     })
 }
 
@@ -22,14 +20,6 @@ fn of_ci(commit: Option<&str>, variable: impl Fn(&str) -> Option<String>) -> Opt
     let own = checked_out("GITHUB_SHA")?;
     let repository = format!("{}/{}", variable("GITHUB_SERVER_URL")?, variable("GITHUB_REPOSITORY")?);
     Some(format!("{}/commit/{own}", repository_page(&repository)?))
-}
-
-/// The URL of the branch's remote, or of `origin`. Git contacts nothing for this.
-fn remote(directory: &Path) -> Option<String> {
-    let mut git = Command::new("git");
-    let output =
-        git.args(["ls-remote", "--get-url"]).current_dir(directory).stdin(Stdio::null()).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// The commit's page, from the URL of a Git remote. The route depends on the hosting service.

@@ -24,7 +24,8 @@ pub fn collect(file: Option<&Path>, message: Option<&str>) -> Vec<(&'static str,
 /// The page of the commit in a report. It takes another run of git, so only a submission for review asks for it.
 pub(crate) fn commit_url(report: &[(&str, &str)]) -> Option<String> {
     let value = |wanted: &str| report.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
-    crate::commit_url::find(directory_of(value("file").map(Path::new)), value("commit"))
+    let directory = directory_of(value("file").map(Path::new));
+    crate::commit_url::find(value("commit"), || git(directory, &["ls-remote", "--get-url"]))
 }
 
 /// The pull request that a CI job names for a submission.
