@@ -1,6 +1,7 @@
 //! The checks that keep a destroy from taking away what the remaining roots need.
 
 use crate::estate::{DECLARE_ORDER, Estate, Writer};
+use crate::root::Root;
 use crate::runner::{Runner, has_objects};
 use crate::{Failure, failure};
 use formwork_core_model::ErrorCode;
@@ -54,10 +55,8 @@ impl Runner<'_> {
         let arguments =
             [vec!["get".to_owned(), "-no-color".to_owned()], workspace.early_variables()?].concat();
         let report = workspace.run(&arguments, |_| {}).await?;
-        if report.code != Some(0) {
-            return Err(report.failure("search for readers in the modules of", root, &root.credentials()));
-        }
-        let reads = state_reads(&workspace.modules(self.program.dialect), &root.inputs, root.workspace());
+        report.check("search for readers in the modules of", root)?;
+        let reads = state_reads(&workspace.modules(), &root.inputs, root.workspace());
         Ok(reads.iter().any(|read| match self.estate.writer(at, read) {
             Writer::Root(writer) => others.contains(&writer),
             Writer::Unknown => true,
@@ -76,14 +75,11 @@ impl Estate {
         for (address, entry) in deleted {
             let is_storage = entry["type"].as_str().is_some_and(|kind| kind.contains("storage"));
             let name = &entry["change"]["before"][if is_storage { "name" } else { "id" }];
-            let uses = |setting: &&str, other: usize| {
-                self.roots[other].backend_setting(setting).as_ref() == Some(name)
+            let uses = |root: &Root| {
+                BACKEND_OBJECTS.iter().any(|setting| root.backend_setting(setting).as_ref() == Some(name))
             };
-            let users: Vec<usize> = (0..self.roots.len())
-                .filter(|other| {
-                    name.is_string() && BACKEND_OBJECTS.iter().any(|setting| uses(setting, *other))
-                })
-                .collect();
+            let users: Vec<usize> =
+                (0..self.roots.len()).filter(|other| name.is_string() && uses(&self.roots[*other])).collect();
             if !users.is_empty() {
                 let message = format!(
                     "`{}` manages `{address}`, which is the backend of {}. Destroy the others from their own directories, and \

@@ -1,6 +1,6 @@
 //! Hides the secrets in the values of a plan. Nothing here does I/O.
 
-use crate::secret_flow::{Paths, parts_at};
+use crate::secret_flow::{Paths, below, parts_at};
 use formwork_api::PropertyChange;
 use formwork_core_model::setting_names::holds_credential;
 use formwork_secret::{Redactor, has_secret_form};
@@ -13,10 +13,10 @@ pub(crate) fn marks_at(marks: &Value, index: impl serde_json::value::Index) -> &
 
 /// The paths of the parts that the program marks.
 pub(crate) fn marked(marks: &Value) -> Paths {
-    let of_child = |(key, child): (String, &Value)| {
-        marked(child).into_iter().map(move |part| [vec![Some(key.clone())], part].concat())
-    };
-    if *marks == true { Paths::from([Vec::new()]) } else { children(marks).flat_map(of_child).collect() }
+    if *marks == true {
+        return Paths::from([Vec::new()]);
+    }
+    children(marks).flat_map(|(key, child)| below(&key, marked(child))).collect()
 }
 
 /// The members or elements of a value, by their keys or positions.
@@ -72,12 +72,7 @@ pub(crate) fn repeating(value: &Value, secrets: &Redactor) -> Paths {
     if value.as_str().is_some_and(repeats) || keys.any(|key| repeats(key)) {
         return Paths::from([Vec::new()]);
     }
-    let of_child = |(key, child)| {
-        repeating(child, secrets)
-            .into_iter()
-            .map(move |part| [vec![Some(String::clone(&key))], part].concat())
-    };
-    children(value).flat_map(of_child).collect()
+    children(value).flat_map(|(key, child)| below(&key, repeating(child, secrets))).collect()
 }
 
 /// A value in the form of a [`PropertyChange`], with placeholders. Secrets that are equal to one in `seen` get its number.

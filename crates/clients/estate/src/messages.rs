@@ -20,6 +20,11 @@ const OWN_WARNINGS: [&str; 5] = [
 ];
 
 impl Report {
+    /// Fails unless the command has succeeded. For a command that prints no secrets but the root's own.
+    pub(crate) fn check(&self, verb: &str, root: &Root) -> Result<(), Failure> {
+        if self.code == Some(0) { Ok(()) } else { Err(self.failure(verb, root, &root.credentials())) }
+    }
+
     pub(crate) fn errors(&self) -> impl Iterator<Item = &Value> {
         self.diagnostics.iter().filter(|own| own["severity"] == "error")
     }

@@ -61,9 +61,7 @@ impl Runner<'_> {
         let turn = if self.program.is_opentofu(10) { None } else { Some(self.init_turn.lock().await) };
         let report = workspace.initialise().await?;
         drop(turn);
-        if report.code != Some(0) {
-            return Err(report.failure("initialise", workspace.root, &workspace.root.credentials()));
-        }
+        report.check("initialise", workspace.root)?;
         step().await
     }
 
@@ -71,11 +69,8 @@ impl Runner<'_> {
     pub(crate) async fn state(&self, workspace: &Workspace<'_>) -> Result<Value, Failure> {
         let (state, report) =
             self.initialised(workspace, async || workspace.document(&["state", "pull"], None).await).await?;
-        if report.code == Some(0) {
-            Ok(state)
-        } else {
-            Err(report.failure("read the state of", workspace.root, &workspace.root.credentials()))
-        }
+        report.check("read the state of", workspace.root)?;
+        Ok(state)
     }
 
     /// Plans a root.
@@ -170,7 +165,7 @@ impl Runner<'_> {
         let mut reader = Reader { root, flow: Flow::default(), secrets: root.sensitive_values() };
         let has_unlinked_reads = self.estate.links(at).count() < reads_in(plan).len().max(root.reads.len());
         if !plan.is_null() && (has_unlinked_reads || !self.secret_outputs.is_empty()) {
-            reader.flow = self.secret_outputs.flow(at, &workspace.modules(self.program.dialect));
+            reader.flow = self.secret_outputs.flow(at, &workspace.modules());
             let mut add = |module: &Value, read: &Value, outputs: &Value| {
                 let key = module_key(module.as_str().unwrap_or_default());
                 let address = read_address(&key, read["name"].as_str().unwrap_or_default());

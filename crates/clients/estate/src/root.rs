@@ -161,9 +161,11 @@ impl Root {
 
     /// Its own state; `None` if the settings do not tell where that is.
     pub(crate) fn state(&self) -> Option<State> {
-        self.locate(&StateConfig::new(self.backend_type(), self.workspace(), |name| {
-            self.backend_setting(name)
-        })?)
+        self.locate(&self.state_config()?)
+    }
+
+    fn state_config(&self) -> Option<StateConfig> {
+        StateConfig::new(self.backend_type(), self.workspace(), |name| self.backend_setting(name))
     }
 
     /// The state that some settings in its code lead to.
@@ -247,9 +249,8 @@ impl Root {
     /// Its code and the place of its state, as a text that is the same in every clone. Sensitive variables are left out, since
     /// each job may have its own credentials.
     pub(crate) fn source(&self, with_variables: bool) -> Result<Secret<String>, Failure> {
-        let located =
-            StateConfig::new(self.backend_type(), self.workspace(), |name| self.backend_setting(name));
-        let mut lines = vec![format!("{:?} {}", located.and_then(|own| own.location()), self.workspace())];
+        let location = self.state_config().and_then(|own| own.location());
+        let mut lines = vec![format!("{location:?} {}", self.workspace())];
         for (name, path) in self.code_files().into_iter().filter(|(_, path)| path.exists()) {
             let text = formwork_diagnostics::text::read(&path).map_err(at_path(&path))?;
             lines.push(name.display().to_string());

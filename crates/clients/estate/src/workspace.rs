@@ -4,7 +4,7 @@ use crate::program::{self, Ended, Program};
 use crate::root::{LOCK_FILE, Root, real};
 use crate::settings::InputFile;
 use crate::{Failure, at_path, mirror};
-use formwork_hcl::{Configuration, Dialect, ModuleCode, literal, parse_file};
+use formwork_hcl::{Configuration, ModuleCode, literal, parse_file};
 use formwork_model::sha256_hex;
 use formwork_secret::Secret;
 use serde_json::{Value, json};
@@ -116,7 +116,7 @@ impl<'a> Workspace<'a> {
         let mut arguments = vec![format!("-chdir={}", mirror::inside(&top, &root.directory).display())];
         arguments.extend(["init", "-input=false", "-no-color"].map(str::to_owned));
         if root.backend.is_some() {
-            arguments.extend(self.inputs("-backend-config", &root.backend_files, &[])?);
+            arguments.extend(self.inputs("-backend-config", &root.backend_files)?);
             // On a command line, other users would see a credential.
             let values: Value = root
                 .backend_values
@@ -124,7 +124,7 @@ impl<'a> Workspace<'a> {
                 .map(|(name, own)| (name.as_str(), own.expose().as_str()))
                 .collect();
             let file = InputFile { path: "flags".into(), text: Secret::new(values.to_string()) };
-            arguments.extend(self.inputs("-backend-config", &[file], &[])?);
+            arguments.extend(self.inputs("-backend-config", &[file])?);
         }
         arguments.extend(self.early_variables()?);
         let report = self.run(&arguments, |_| {}).await?;
@@ -168,7 +168,11 @@ impl<'a> Workspace<'a> {
 
     /// The flags that set the root's variables.
     pub(crate) fn variables(&self) -> Result<Vec<String>, Failure> {
-        self.inputs("-var-file", &self.root.var_files, &self.root.variables)
+        let mut flags = self.inputs("-var-file", &self.root.var_files)?;
+        flags.extend(
+            self.root.variables.iter().map(|(name, value)| format!("-var={name}={}", value.expose())),
+        );
+        Ok(flags)
     }
 
     /// The same for the commands that need them only for a backend, a module's source or a key, as OpenTofu allows.
@@ -176,13 +180,8 @@ impl<'a> Workspace<'a> {
         if self.program.is_opentofu(8) { self.variables() } else { Ok(Vec::new()) }
     }
 
-    /// Copies some files, and returns a flag for each copy and each variable.
-    fn inputs(
-        &self,
-        flag: &str,
-        files: &[InputFile],
-        variables: &[(String, Secret<String>)],
-    ) -> Result<Vec<String>, Failure> {
+    /// Copies some files, and returns a flag for each copy.
+    fn inputs(&self, flag: &str, files: &[InputFile]) -> Result<Vec<String>, Failure> {
         let mut flags = Vec::new();
         for (at, file) in files.iter().enumerate() {
             let stem = file.path.file_stem().unwrap_or_default().to_string_lossy().replace('=', "");
@@ -192,19 +191,20 @@ impl<'a> Workspace<'a> {
             fs::write(&copy, file.text.expose()).map_err(at_path(&copy))?;
             flags.push(format!("{flag}={}", copy.display()));
         }
-        flags.extend(variables.iter().map(|(name, value)| format!("-var={name}={}", value.expose())));
+
         Ok(flags)
     }
 
     /// The code of the root and of all its modules, with the remote ones.
-    pub(crate) fn modules(&self, dialect: Dialect) -> BTreeMap<String, ModuleCode> {
+    pub(crate) fn modules(&self) -> BTreeMap<String, ModuleCode> {
         let mut modules = self.root.modules.clone();
         let text = fs::read_to_string(self.data.join("modules/modules.json")).unwrap_or_default();
         let manifest: Value = serde_json::from_str(&text).unwrap_or_default();
         for module in manifest["Modules"].as_array().into_iter().flatten() {
             let [key, path] = ["Key", "Dir"].map(|name| module[name].as_str().unwrap_or_default().to_owned());
             modules.entry(key).or_insert_with(|| {
-                let configuration = Configuration::read_as(&self.root.directory.join(&path), dialect);
+                let configuration =
+                    Configuration::read_as(&self.root.directory.join(&path), self.program.dialect);
                 ModuleCode { configuration: configuration.unwrap_or_default(), path }
             });
         }
