@@ -6,6 +6,7 @@ use crate::calls;
 use crate::contracts::referred;
 use crate::resolved::{Objects, hints_of};
 use crate::served::Served;
+use crate::template::{target_config, type_of};
 use async_trait::async_trait;
 use formwork_control::{
     Control, ControlError, ControlOptions, CreateFormation, Deploy, DriftFound, ObservePolicy, OutsideTypes,
@@ -94,13 +95,9 @@ impl Bench {
 
     /// Waits for the end of an operation, and returns its failure as the error.
     async fn wait_for_success(&self, deploy: &Deploy) -> Result<(), String> {
-        self.control.operations.wait(&deploy.operation).await.map_err(|error| error_text(&error))?;
-        let record = self
-            .control
-            .operations
-            .record(&self.principal, &deploy.operation)
-            .await
-            .map_err(|error| error_text(&error))?;
+        self.control.operations.wait(&deploy.operation).await.map_err(error_text)?;
+        let record =
+            self.control.operations.record(&self.principal, &deploy.operation).await.map_err(error_text)?;
         match (record.status, record.failure) {
             (OperationStatus::Succeeded, _) => Ok(()),
             (_, Some(failure)) => Err(format!("{}: {}", failure.code, failure.message)),
@@ -115,26 +112,14 @@ impl Bench {
             .formation_views
             .get(&self.principal, &self.formation()?)
             .await
-            .map_err(|error| error_text(&error))?;
+            .map_err(error_text)?;
         Ok(view.resources.unwrap_or_default())
     }
-
-    /// The configuration of the target that a resource names, as the template says it.
-    fn target_config(&self, label: &str) -> Json {
-        target_config(&self.state.lock().whole, label)
-    }
-}
-
-/// The configuration of the target that a resource of a template names, as the template says it.
-fn target_config(template: &Json, label: &str) -> Json {
-    let resource = |label: &str| template.get("resources")?.get(label);
-    let target = resource(label).and_then(|found| found.get("target")?.as_str());
-    let config = target.and_then(resource).and_then(|target| target.get("properties")?.get("config"));
-    config.cloned().unwrap_or_else(|| Json::Object(serde_json::Map::new()))
 }
 
 /// Formats an error as its diagnostics, if it has any.
-fn error_text(error: &ControlError) -> String {
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn error_text(error: ControlError) -> String {
     let details: Vec<String> =
         error.diagnostics.iter().map(|one| format!("{}: {}", one.path, one.message)).collect();
     if details.is_empty() { error.to_string() } else { details.join("; ") }
@@ -182,7 +167,7 @@ impl Deployer for Bench {
             };
             self.control.formations.create(&self.principal, request).await
         };
-        let deploy = deploy.map_err(|error| error_text(&error))?;
+        let deploy = deploy.map_err(error_text)?;
         self.state.lock().formation = Some(deploy.formation.clone());
         self.wait_for_success(&deploy).await
     }
@@ -199,12 +184,7 @@ impl Deployer for Bench {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let planned = self
-            .control
-            .formations
-            .plan(&self.principal, request)
-            .await
-            .map_err(|error| error_text(&error))?;
+        let planned = self.control.formations.plan(&self.principal, request).await.map_err(error_text)?;
         let changes = planned.changes.iter().filter(|change| change.action != "no-op");
         Ok(changes
             .map(|change| Change {
@@ -231,7 +211,7 @@ impl Deployer for Bench {
             .drift_reports
             .formation(&self.principal, &self.formation()?)
             .await
-            .map_err(|error| error_text(&error))?;
+            .map_err(error_text)?;
         let kind = |found: &DriftFound| match found {
             DriftFound::Gone => Drift::Gone,
             DriftFound::Changed(_) => Drift::Changed,
@@ -244,7 +224,7 @@ impl Deployer for Bench {
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
         let found = self.control.formations.discover(&self.principal, &formation).await;
-        let found = found.map_err(|error| error_text(&error))?;
+        let found = found.map_err(error_text)?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
                 "`{}` cannot be discovered: {}",
@@ -283,40 +263,36 @@ impl Deployer for Bench {
     /// Creates an unmanaged object from the declaration `label`, by calling the plugin directly.
     async fn create_outside(&self, template: &Json, label: &str) -> Result<Deployed, String> {
         let rows = self.rows().await?;
-        let declaration = template.get("resources").and_then(|all| all.get(label)).unwrap_or(&Json::Null);
-        let type_name = TypeName::from(declaration.get("type").and_then(Json::as_str).unwrap_or_default());
+        let declaration = &template["resources"][label];
+        let type_name = TypeName::from(type_of(declaration));
         let referred = referred(template, label);
         let mut objects = Objects::default();
         for row in rows.iter().filter(|row| referred.contains(row.label.as_str())) {
             let Some(object) = row.current.as_ref().filter(|_| row.type_name.as_str() != TARGET_TYPE) else {
                 continue;
             };
-            let plugin = self.served.plugin(&object.type_name)?;
             let target_config = target_config(template, row.label.as_str());
-            let calls = calls::to(&*plugin, &object.type_name, &target_config);
+            let calls = self.served.calls(&object.type_name, &target_config)?;
             let known = [object.sent.masked(), object.echo.masked()];
             objects.add(row.label.as_str(), calls, &object.native_id, known).await;
         }
-        let properties = objects.fill(declaration.get("properties").unwrap_or(&Json::Null))?;
-        let plugin = self.served.plugin(&type_name)?;
+        let properties = objects.fill(&declaration["properties"])?;
         let target_config = target_config(template, label);
-        let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;
+        let made = calls::create(self.served.calls(&type_name, &target_config)?, &properties).await;
         let native_id = made.failed.map_err(|why| format!("a second `{label}` cannot be created: {why}"))?;
         Ok(Deployed { type_name, native_id, properties })
     }
 
     /// Deletes an object by calling the plugin directly, so that Formwork does not know.
     async fn delete_outside(&self, label: &str, object: &Deployed) -> Result<(), String> {
-        let plugin = self.served.plugin(&object.type_name)?;
-        let target_config = self.target_config(label);
-        calls::delete(calls::to(&*plugin, &object.type_name, &target_config), &object.native_id).await
+        let target_config = target_config(&self.state.lock().whole, label);
+        calls::delete(self.served.calls(&object.type_name, &target_config)?, &object.native_id).await
     }
 
     /// Asks the plugin directly whether an object exists.
     async fn exists(&self, label: &str, deployed: &Deployed) -> Result<bool, String> {
-        let plugin = self.served.plugin(&deployed.type_name)?;
-        let target_config = self.target_config(label);
-        let calls = calls::to(&*plugin, &deployed.type_name, &target_config);
+        let target_config = target_config(&self.state.lock().whole, label);
+        let calls = self.served.calls(&deployed.type_name, &target_config)?;
         // `true` asks the plugin to leave out sensitive properties.
         let read = calls.read(&deployed.native_id, true).await?;
         match read.error_code {
@@ -330,6 +306,6 @@ impl Deployer for Bench {
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state.lock().formation.take() else { return Ok(()) };
         let deploy = self.control.formations.delete(&self.principal, &id, &RequestOptions::default()).await;
-        self.wait_for_success(&deploy.map_err(|error| error_text(&error))?).await
+        self.wait_for_success(&deploy.map_err(error_text)?).await
     }
 }

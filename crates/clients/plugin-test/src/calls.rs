@@ -1,23 +1,7 @@
 //! Direct calls to a plugin, which bypass Formwork's engine and state, and are polled until they end.
 
-use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName};
-use formwork_plugin::ResourcePlugin;
+use formwork_core_model::{Json, NativeId, OperationErrorCode};
 use formwork_plugin_conformance::Calls;
-use std::time::Duration;
-
-/// How long a call may take, all its polls together.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// The pause between polls.
-const POLL: Duration = Duration::from_millis(200);
-
-/// Prepares calls about the objects of one type at one target.
-pub(crate) fn to<'a>(
-    plugin: &'a dyn ResourcePlugin,
-    type_name: &'a TypeName,
-    target_config: &'a Json,
-) -> Calls<'a> {
-    Calls { plugin, type_name, target_config, patience: PATIENCE, poll_every: POLL }
-}
 
 /// The outcome of a create.
 pub(crate) struct CreateOutcome {

@@ -5,6 +5,7 @@ use crate::calls;
 use crate::resolved::{Objects, hints_of};
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
+use crate::template::{target_config, type_of};
 use formwork_core_model::{Catalog, FieldHint, Json, LookupRule, NativeId, TARGET_TYPE, TypeName};
 use formwork_formation::fill_references;
 use formwork_plugin_conformance::TypeHints;
@@ -102,10 +103,6 @@ fn secrets_of_target(scenario: &Scenario, declaration: &Json) -> Result<Vec<Stri
     Ok(settings.flatten().unwrap_or_default().secrets)
 }
 
-fn type_of(declaration: &Json) -> &str {
-    declaration.get("type").and_then(Json::as_str).unwrap_or_default()
-}
-
 fn properties_of(declaration: &Json) -> Json {
     declaration.get("properties").cloned().unwrap_or_default()
 }
@@ -148,13 +145,9 @@ impl Attempt {
         }
     }
 
-    fn declaration(&self, label: &str) -> Option<&Json> {
-        self.template.get("resources")?.get(label)
-    }
-
     /// The resource's type.
     pub(crate) fn type_name(&self) -> &str {
-        self.declaration(&self.label).map_or_default(type_of)
+        type_of(&self.template["resources"][&self.label])
     }
 
     /// Creates the resource's dependencies, tests the contracts on it, and deletes the dependencies again.
@@ -166,7 +159,7 @@ impl Attempt {
             Err(why) => Err(why),
         };
         match case.and_then(|case| Ok((case, served.plugin(&type_name)?))) {
-            Ok(((case, hints), plugin)) => run_with_hints(&*plugin, &case, &hints, report).await,
+            Ok(((case, hints), plugin)) => run_with_hints(plugin, &case, &hints, report).await,
             Err(why) => {
                 // A failed setup is reported as a failure of the first contract.
                 let instead = format!("`{}` of `{}` cannot be tested: {why}", self.label, self.scenario);
@@ -184,7 +177,7 @@ impl Attempt {
         fixture: &Fixture<'_>,
     ) -> Result<(Case, TypeHints), String> {
         let rules = tools.catalog.get(type_name).ok_or_else(|| format!("unknown type `{type_name}`"))?;
-        let create = fixture.filled(&self.create)?;
+        let create = fixture.objects.fill(&self.create)?;
         let named = |is: &dyn Fn(&FieldHint) -> bool| -> Vec<String> {
             let properties = rules.schema().properties.iter();
             properties.filter(|(_, property)| is(&property.hint)).map(|(name, _)| name.to_string()).collect()
@@ -201,11 +194,11 @@ impl Attempt {
             .collect();
         let case = Case {
             target_config: fixture.target_config(&self.label)?,
-            update: self.update.as_ref().map(|update| fixture.filled(update)).transpose()?,
+            update: self.update.as_ref().map(|update| fixture.objects.fill(update)).transpose()?,
             siblings: self
                 .siblings
                 .iter()
-                .map(|sibling| fixture.filled(sibling))
+                .map(|sibling| fixture.objects.fill(sibling))
                 .collect::<Result<_, _>>()?,
             write_only: named(&|hint| hint.write_only),
             opaque: named(&|hint| hint.opaque && !hint.write_only),
@@ -268,49 +261,36 @@ impl Fixture<'_> {
     /// Creates the dependencies in order. Targets are only configuration, and are skipped.
     async fn prepare(&mut self) -> Result<(), String> {
         for label in dependencies(&self.attempt.template, &self.attempt.label) {
-            let Some(declaration) = self.attempt.declaration(&label) else { continue };
+            let Some(declaration) = self.attempt.template["resources"].get(&label) else { continue };
             let type_name = TypeName::from(type_of(declaration));
             if type_name.as_str() == TARGET_TYPE {
                 continue;
             }
-            let properties = self.filled(&properties_of(declaration))?;
-            let plugin = self.served.plugin(&type_name)?;
+            let properties = self.objects.fill(&properties_of(declaration))?;
             let target_config = self.target_config(&label)?;
-            let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;
+            let made = calls::create(self.served.calls(&type_name, &target_config)?, &properties).await;
             // An object that a failed create left behind is deleted as well.
             self.made.extend(made.left.map(|native_id| (label.clone(), native_id)));
             let native_id = made.failed.map_err(|why| format!("`{label}`: {why}"))?;
-            let calls = calls::to(&*plugin, &type_name, &target_config);
+            let calls = self.served.calls(&type_name, &target_config)?;
             self.objects.add(&label, calls, &native_id, [properties, made.shown]).await;
         }
         Ok(())
     }
 
-    /// Replaces the references in a value with the ids and attributes of the objects created so far.
-    fn filled(&self, value: &Json) -> Result<Json, String> {
-        self.objects.fill(value)
-    }
-
     /// The configuration of a resource's target, with references resolved; empty if it has none.
     fn target_config(&self, label: &str) -> Result<Json, String> {
-        let target =
-            self.attempt.declaration(label).and_then(|declaration| declaration.get("target")?.as_str());
-        let target = target.and_then(|target| self.attempt.declaration(target));
-        let config = target.and_then(|target| target.get("properties")?.get("config"));
-        config.map_or_else(|| Ok(Json::Object(serde_json::Map::new())), |config| self.filled(config))
+        self.objects.fill(&target_config(&self.attempt.template, label))
     }
 
     /// Deletes the objects in the reverse order of their creation.
     async fn clear(&mut self) {
         while let Some((label, native_id)) = self.made.pop() {
-            let Some(declaration) = self.attempt.declaration(&label) else { continue };
-            let type_name = TypeName::from(type_of(declaration));
-            let (Ok(plugin), Ok(config)) = (self.served.plugin(&type_name), self.target_config(&label))
-            else {
-                continue;
-            };
+            let type_name = TypeName::from(type_of(&self.attempt.template["resources"][&label]));
+            let Ok(config) = self.target_config(&label) else { continue };
+            let Ok(calls) = self.served.calls(&type_name, &config) else { continue };
             // A failure is ignored here: the contracts of the object's own type report it.
-            let _ = calls::delete(calls::to(&*plugin, &type_name, &config), &native_id).await;
+            let _ = calls::delete(calls, &native_id).await;
         }
     }
 }

@@ -15,6 +15,7 @@ mod contracts;
 mod resolved;
 mod scenarios;
 mod served;
+mod template;
 #[cfg(test)]
 mod tests;
 mod trial;

@@ -235,7 +235,8 @@ async fn the_contracts_get_the_value_of_an_attribute() {
     cloud.define(CloudKind::new(THING));
     let plugin = FakeCloudProcess::at("Fake", directory.path());
     let (type_name, config) = (TypeName::from(THING), json!({}));
-    let calls = || crate::calls::to(&plugin, &type_name, &config);
+    let served = crate::served::Served(vec![(Arc::new(plugin), vec![type_name.clone()])]);
+    let calls = || served.calls(&type_name, &config).expect("it is served");
     let id = crate::calls::create(calls(), &json!({ "name": "one" })).await.failed.expect("it is created");
     let mut objects = crate::resolved::Objects::default();
     objects.add("One", calls(), &id, [Json::Null, Json::Null]).await;
