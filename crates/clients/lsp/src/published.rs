@@ -8,7 +8,7 @@ use crate::workspace::copies_directory;
 use formwork_core_model::ErrorCode;
 use gen_lsp_types::{
     Code, Diagnostic, DiagnosticRelatedInformation, DiagnosticSeverity, Location, Message,
-    PublishDiagnosticsParams,
+    PublishDiagnosticsParams, Uri,
 };
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,14 +70,7 @@ impl Published {
         if let Some(document) = documents.at(file) {
             return self.send_document(output, documents, document);
         }
-        send(
-            output,
-            &PublishDiagnosticsParams {
-                uri: documents.uri_of(file),
-                version: None,
-                diagnostics: self.diagnostics(documents, file),
-            },
-        )
+        send(output, documents.uri_of(file), None, self.diagnostics(documents, file))
     }
 
     /// Publishes the diagnostics of an open document. One with syntax errors shows only those, since they stop the
@@ -94,14 +87,7 @@ impl Published {
         {
             diagnostics = self.diagnostics(documents, file);
         }
-        send(
-            output,
-            &PublishDiagnosticsParams {
-                uri: document.uri.clone(),
-                version: Some(document.version),
-                diagnostics,
-            },
-        )
+        send(output, document.uri.clone(), Some(document.version), diagnostics)
     }
 
     /// The findings in a file, as the protocol's diagnostics and without duplicates.
@@ -117,8 +103,11 @@ impl Published {
     }
 }
 
-fn send(output: &mut Output, params: &PublishDiagnosticsParams) -> io::Result<()> {
-    output.notify("textDocument/publishDiagnostics", json!(params))
+fn send(output: &mut Output, uri: Uri, version: Option<i32>, diagnostics: Vec<Diagnostic>) -> io::Result<()> {
+    output.notify(
+        "textDocument/publishDiagnostics",
+        json!(PublishDiagnosticsParams { uri, version, diagnostics }),
+    )
 }
 
 /// The errors that parsing a document has found.
@@ -146,10 +135,7 @@ fn own_errors(document: &Document) -> Vec<Diagnostic> {
             code: Some(Code::String(ErrorCode::SyntaxError.as_str().to_owned())),
             source: Some("formwork".to_owned()),
             message: Message::String(text_of(&found, found.hint.as_deref())),
-            code_description: None,
-            tags: None,
-            related_information: None,
-            data: None,
+            ..Diagnostic::default()
         })
         .collect()
 }
@@ -166,9 +152,7 @@ pub(crate) fn diagnostic(documents: &Documents, finding: &Finding) -> Diagnostic
         code: finding.code.clone().map(Code::String),
         source: Some("formwork".to_owned()),
         message: Message::String(finding.message.clone()),
-        code_description: None,
-        tags: None,
         related_information: (!finding.related.is_empty()).then(|| related.collect()),
-        data: None,
+        ..Diagnostic::default()
     }
 }

@@ -84,7 +84,7 @@ impl Failure {
             "warnings": problems(&self.warnings, 5),
         }));
         if !self.errors.is_empty() {
-            let errors = self.errors.iter().map(|error| problem_for(self.audience, error)).collect();
+            let errors = self.errors.iter().map(|error| problem(self.audience, error)).collect();
             document = limit::first(document, "errors", errors, "fix these, and call again");
         }
         document
@@ -125,13 +125,8 @@ pub(crate) fn tool_hint(code: &str) -> Option<&'static str> {
     })
 }
 
-/// An error or a warning in a source.
-fn problem(detail: &Detail) -> Value {
-    problem_for(Audience::Anyone, detail)
-}
-
 /// Converts an error or a warning in a source to JSON, with a note about flags unless the `audience` is the person.
-fn problem_for(audience: Audience, detail: &Detail) -> Value {
+fn problem(audience: Audience, detail: &Detail) -> Value {
     // A `Detail` is the API's type, and has no member for an audience.
     let hint_for_anyone = detail.hint.as_deref().filter(|hint| *hint != CONFINED_HINT);
     limit::without_empty(json!({
@@ -150,7 +145,7 @@ fn problem_for(audience: Audience, detail: &Detail) -> Value {
 /// The first of some errors or warnings, and how many more there are.
 pub(crate) fn problems(details: &[Detail], most: usize) -> Vec<Value> {
     let mut shown: Vec<Value> =
-        details.iter().take(most).map(|detail| limit::item(problem(detail))).collect();
+        details.iter().take(most).map(|detail| limit::item(problem(Audience::Anyone, detail))).collect();
     if details.len() > most {
         shown.push(format!("… and {} more", details.len() - most).into());
     }
@@ -159,7 +154,7 @@ pub(crate) fn problems(details: &[Detail], most: usize) -> Vec<Value> {
 
 /// All of some errors or warnings.
 pub(crate) fn all_problems<'a>(details: impl IntoIterator<Item = &'a Detail>) -> Vec<Value> {
-    details.into_iter().map(problem).collect()
+    details.into_iter().map(|detail| problem(Audience::Anyone, detail)).collect()
 }
 
 #[cfg(test)]
@@ -174,6 +169,6 @@ mod tests {
         assert!(!has_note(failure().hint_for_person(Some("someone can pass `--force`".to_owned()))));
 
         let confined = Detail { hint: Some(CONFINED_HINT.to_owned()), ..Detail::default() };
-        assert_eq!(problem(&confined).get("note"), None);
+        assert_eq!(problem(Audience::Anyone, &confined).get("note"), None);
     }
 }

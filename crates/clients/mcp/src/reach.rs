@@ -45,15 +45,8 @@ impl Reach {
         list("Targets").try_for_each(|target| {
             let label = target["Label"].as_str().unwrap_or_default();
             let namespace = target["Namespace"].as_str().or(target["Config"]["Type"].as_str());
-            let stored = self.stored.iter().find(|stored_target| {
-                stored_target.label == label && Some(&*stored_target.namespace) == namespace
-            });
-            self.check_target(
-                label,
-                namespace,
-                &target["Config"],
-                stored.map(|stored_target| &stored_target.config),
-            )
+            let stored = self.stored_configs(label, namespace).next();
+            self.check_target(label, namespace, &target["Config"], stored)
         })
     }
 
@@ -76,15 +69,16 @@ impl Reach {
             let check =
                 |stored: Option<&Value>| self.check_target(label, namespace, &properties["config"], stored);
             // Several formations may have a target of this name.
-            let mut stored = self.stored.iter().filter(|stored_target| {
-                stored_target.label == *label && Some(&*stored_target.namespace) == namespace
-            });
-            if stored.any(|stored_target| check(Some(&stored_target.config)).is_ok()) {
-                Ok(())
-            } else {
-                check(None)
-            }
+            let mut stored = self.stored_configs(label, namespace);
+            if stored.any(|config| check(Some(config)).is_ok()) { Ok(()) } else { check(None) }
         })
+    }
+
+    /// The configurations of the stored targets with this label and namespace.
+    fn stored_configs(&self, label: &str, namespace: Option<&str>) -> impl Iterator<Item = &Value> {
+        let is_named =
+            move |target: &&FormaTarget| target.label == label && Some(&*target.namespace) == namespace;
+        self.stored.iter().filter(is_named).map(|target| &target.config)
     }
 
     fn trusts(&self, namespace: &str) -> bool {
@@ -95,7 +89,7 @@ impl Reach {
     fn check_type(&self, name: &Value) -> Result<(), String> {
         let name = name.as_str().unwrap_or_default();
         let namespace = name.split("::").next().unwrap_or_default().to_ascii_uppercase();
-        if !LOCAL_ACCESS_NAMESPACES.contains(&namespace.as_str()) || self.trusts(&namespace) {
+        if !Self::limits(&namespace) || self.trusts(&namespace) {
             return Ok(());
         }
         Err(format!(

@@ -135,22 +135,19 @@ impl ServerHandler for Server {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let call = Call { state: &self.0, request: &request, context: &context };
-        Ok(match with_progress(&context, Box::pin(tools::run(&call))).await {
-            Ok(ToolOutcome::Document(document)) => CallToolResult::structured(limit::fitted(document)).into(),
-            Ok(ToolOutcome::Failed(document)) => {
+        let outcome = with_progress(&context, Box::pin(tools::run(&call))).await;
+        Ok(match outcome.unwrap_or_else(|failure| ToolOutcome::Failed(failure.document())) {
+            ToolOutcome::Document(document) => CallToolResult::structured(limit::fitted(document)).into(),
+            // Some clients check structured content against the output schema even in an error, so this is only text.
+            ToolOutcome::Failed(document) => {
                 CallToolResult::error(vec![ContentBlock::text(limit::fitted(document).to_string())]).into()
             }
-            Ok(ToolOutcome::Question(question)) => question.into(),
-            Ok(ToolOutcome::NoSuchTool) => {
+            ToolOutcome::Question(question) => question.into(),
+            ToolOutcome::NoSuchTool => {
                 let name = limit::cut(&request.name, 60);
                 let advice =
                     if name == "apply" { ": the server was started without `--allow-apply`" } else { "" };
                 return Err(ErrorData::invalid_params(format!("There is no tool `{name}`{advice}."), None));
-            }
-            // Some clients check structured content against the output schema even in an error, so this is only text.
-            Err(failure) => {
-                CallToolResult::error(vec![ContentBlock::text(limit::fitted(failure.document()).to_string())])
-                    .into()
             }
         })
     }

@@ -16,7 +16,7 @@ use formwork_client::error::{EvalError, LoadError, Overrun, ProjectError};
 use formwork_client::forma::{self, Checked, FormaInput};
 use formwork_client::pkl::Confinement;
 use formwork_client::project::{Project, definition, schemas};
-use formwork_core_model::Diagnostic;
+use formwork_core_model::{Diagnostic, ErrorCode};
 use gen_lsp_types::DiagnosticSeverity;
 use parking_lot::Mutex;
 use pkl_core::Cancellation;
@@ -204,11 +204,7 @@ impl Check<'_> {
     /// Converts the error of loading a forma to findings.
     fn failure(&self, error: &LoadError) -> Vec<Finding> {
         let diagnostic = |message: String| {
-            Diagnostic::error(
-                formwork_core_model::ErrorCode::EvaluationFailed,
-                formwork_core_model::Path::root(),
-                message,
-            )
+            Diagnostic::error(ErrorCode::EvaluationFailed, formwork_core_model::Path::root(), message)
         };
         let single = match error {
             LoadError::Invalid { diagnostics, .. } => {
