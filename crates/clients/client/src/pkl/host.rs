@@ -115,23 +115,12 @@ impl Host {
                 installed_schemas.push(schema);
             }
         }
-        let resolves = resolves || addresses::imports_own_plugin(&loaded);
         let project_settings = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
-        let settings = Effective {
-            resolves,
-            ..Effective::new(options, &directory, project_settings, &outer.user_settings)
-        };
+        let mut settings = Effective::new(options, &directory, project_settings, &outer.user_settings);
+        settings.resolves = resolves || addresses::imports_own_plugin(&loaded);
+        settings.output_format = format.map(str::to_owned);
         let trees = tree_cache(options, &root);
-        let host = Self::with(
-            context,
-            options,
-            directory,
-            &settings,
-            outer.user_settings,
-            Some(loaded),
-            format,
-            trees,
-        )?;
+        let host = Self::with(context, options, settings, outer.user_settings, Some(loaded), trees)?;
         Ok(Self { installed_schemas, ..host })
     }
 
@@ -171,28 +160,27 @@ impl Host {
     ) -> Result<Self, EvalError> {
         let directory = working_directory(options.working_dir.as_deref())?;
         let user_settings = UserSettings::load(options.settings.as_deref(), &directory)?;
-        let settings = Effective::new(options, &directory, None, &user_settings);
-        Self::with(context, options, directory, &settings, user_settings, None, format, trees)
+        let mut settings = Effective::new(options, &directory, None, &user_settings);
+        settings.output_format = format.map(str::to_owned);
+        Self::with(context, options, settings, user_settings, None, trees)
     }
 
     /// Builds the evaluator with its readers, allowlists and limits, narrowed by the context's confinement.
-    #[expect(clippy::too_many_arguments, reason = "its two callers differ in nearly all of them")]
     fn with(
         context: &Context,
         options: &EvalOptions,
-        directory: PathBuf,
-        settings: &Effective,
+        mut settings: Effective,
         user_settings: UserSettings,
         project: Option<Project>,
-        format: Option<&str>,
         trees: Option<TreeCache>,
     ) -> Result<Self, EvalError> {
+        let directory = settings.directory.clone();
         let context = &confined::rooted(context, &directory);
         let confined = context
             .confinement
             .as_ref()
             .and_then(|confinement| Some((confinement, confinement.root.as_deref()?)));
-        let settings = &mut settings.clone();
+        let settings = &mut settings;
         if let Some((_, root)) = confined {
             super::Confinement::restrict(settings, root);
         }
@@ -216,7 +204,8 @@ impl Host {
             files = files.through(confinement.files(root, project.as_ref()));
         }
         let mut properties = settings.properties.clone();
-        properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
+        properties
+            .extend(settings.output_format.clone().map(|format| ("pkl.outputFormat".to_owned(), format)));
         let variables = settings.environment.clone().unwrap_or_else(|| confined::variables(context));
         let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();

@@ -20,6 +20,10 @@ const BARE_PROPERTY_VALUE: &str = "true";
 /// How modules are evaluated. Paths are absolute.
 #[derive(Clone, Debug)]
 pub(crate) struct Effective {
+    /// The directory that relative paths start from.
+    pub(crate) directory: PathBuf,
+    /// The value of the property `pkl.outputFormat`, if the command chooses one.
+    pub(crate) output_format: Option<String>,
     pub(crate) allowed_modules: Option<Vec<String>>,
     pub(crate) allowed_resources: Option<Vec<String>>,
     pub(crate) root: Option<PathBuf>,
@@ -75,6 +79,8 @@ impl Effective {
         let headers = http().find_map(|http| http.headers.clone()).unwrap_or_default();
         let is_pretty = project.trace_mode.as_deref() == Some("pretty");
         Self {
+            directory: directory.to_owned(),
+            output_format: None,
             allowed_modules: options.allowed_modules.clone().or(project.allowed_modules.clone()),
             allowed_resources: options.allowed_resources.clone().or(project.allowed_resources.clone()),
             root: options.root_dir.as_ref().map(of_flag).or(project.root_dir.as_ref().map(of_project)),
