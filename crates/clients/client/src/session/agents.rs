@@ -2,62 +2,35 @@
 //! the same methods does nothing.
 
 #[cfg(feature = "agents")]
-pub(super) use present::Agents;
+pub(super) use present::{Agents, send_due_deliveries, start};
 
 #[cfg(not(feature = "agents"))]
-pub(super) use absent::Agents;
+pub(super) use absent::{Agents, send_due_deliveries, start};
 
 #[cfg(feature = "agents")]
 mod present {
-    use formwork_agent_runtime::{Runtime, RuntimeParts, jobs};
+    use formwork_agent_runtime::{Runtime, RuntimeParts};
     use formwork_config::Environment;
     use formwork_control::Control;
     use formwork_core_model::{InstanceKey, OwnerId};
     use formwork_http::{Client, Roots};
-    use formwork_server::ServerOptions;
     use formwork_store::Store;
     use std::sync::Arc;
-    use std::time::Duration;
 
-    pub(crate) struct Agents(Arc<Runtime>);
+    pub(crate) use formwork_agent_runtime::jobs::send_due_deliveries;
 
-    impl Agents {
-        pub(crate) fn new(
-            control: &Arc<Control>,
-            store: Arc<dyn Store>,
-            key: InstanceKey,
-            owner: OwnerId,
-        ) -> Self {
-            let environment = Environment::from_process();
-            let http =
-                Client::new(crate::settings::proxies(&environment).except_loopback(), Roots::default());
-            let variables = Box::new(move |name: &str| environment.secret(environment.preferred(name)));
-            Self(Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables }))
-        }
+    pub(crate) type Agents = Arc<Runtime>;
 
-        /// The server's options with this runtime's parts filled in.
-        pub(crate) fn server_options(&self) -> ServerOptions {
-            self.0.server_options()
-        }
-
-        /// Whether work that a request started is still running.
-        pub(crate) fn is_busy(&self) -> bool {
-            self.0.is_busy()
-        }
-
-        /// Processes queued work, and never returns.
-        pub(crate) async fn serve(&self) {
-            self.0.serve().await;
-        }
-
-        /// Makes one attempt at the webhook deliveries that a command caused.
-        pub(crate) async fn send_deliveries(&self) {
-            jobs::send_due_deliveries(&self.0).await;
-        }
-
-        pub(crate) async fn stop(&self, grace: Duration) {
-            self.0.stop(grace).await;
-        }
+    pub(crate) fn start(
+        control: &Arc<Control>,
+        store: Arc<dyn Store>,
+        key: InstanceKey,
+        owner: OwnerId,
+    ) -> Agents {
+        let environment = Environment::from_process();
+        let http = Client::new(crate::settings::proxies(&environment).except_loopback(), Roots::default());
+        let variables = Box::new(move |name: &str| environment.secret(environment.preferred(name)));
+        Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables })
     }
 }
 
@@ -73,11 +46,13 @@ mod absent {
 
     pub(crate) struct Agents;
 
-    impl Agents {
-        pub(crate) fn new(_: &Arc<Control>, _: Arc<dyn Store>, _: InstanceKey, _: OwnerId) -> Self {
-            Self
-        }
+    pub(crate) fn start(_: &Arc<Control>, _: Arc<dyn Store>, _: InstanceKey, _: OwnerId) -> Agents {
+        Agents
+    }
 
+    pub(crate) async fn send_due_deliveries(_: &Agents) {}
+
+    impl Agents {
         pub(crate) fn server_options(&self) -> ServerOptions {
             ServerOptions::default()
         }
@@ -89,8 +64,6 @@ mod absent {
         pub(crate) async fn serve(&self) {
             std::future::pending::<()>().await;
         }
-
-        pub(crate) async fn send_deliveries(&self) {}
 
         pub(crate) async fn stop(&self, _grace: Duration) {}
     }

@@ -1,9 +1,9 @@
 //! Tells the plugin that runs Terraform modules about the command that it serves: its checkout, and its caller's variables.
 
 use super::plugins::MODULE_RUNNER;
+use super::stores;
 use crate::context::Context;
-use formwork_config::{Database, PluginSettings, Settings, is_private_variable};
-use formwork_libpq::ClientDefaults;
+use formwork_config::{PluginSettings, Settings, is_private_variable};
 use formwork_secret::Secret;
 
 /// The plugin's variable with the directory of the command's project.
@@ -25,12 +25,7 @@ pub(super) fn describe(
     if is_confined || context.confinement.is_some() || !context.shares_variables {
         return;
     }
-    let database = match &settings.database {
-        Database::Postgres(url) => {
-            formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
-        }
-        Database::Sqlite(_) | Database::Bucket(_) => None,
-    };
+    let database = stores::postgres_settings(settings);
     for (name, value) in std::env::vars_os() {
         let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };
         let value = Secret::new(value);

@@ -2,7 +2,7 @@
 //!
 //! [`Control`] is the application layer that the server's routes call.
 
-use super::agents::Agents;
+use super::agents::{self, Agents};
 use super::background::{purge, run_periodic_jobs};
 use super::interrupted::Resumer;
 use super::jobs::Jobs;
@@ -349,11 +349,6 @@ impl Host {
         self.lock.is_none()
     }
 
-    /// This process's entry in the data directory's lock. `None` for a store in memory.
-    fn holder(&self) -> Option<&Holder> {
-        self.lock.as_ref().map(|lock| &lock.holder)
-    }
-
     /// The URL of its TCP listener, if it has one besides its Unix socket.
     pub fn url(&self) -> Option<String> {
         self.server.lock().as_ref()?.url.clone()
@@ -368,24 +363,21 @@ impl Host {
         self.token.clone()
     }
 
-    /// Waits until its operations are done; then stops.
-    pub(super) fn leave(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.finish_work())
-    }
-
     /// Waits until no work is running, sends the webhook deliveries that are due, and stops.
-    async fn finish_work(&self) {
-        let began = Instant::now();
-        let mut notified = false;
-        while self.is_busy() {
-            if !notified && began.elapsed() > EXIT_NOTICE_DELAY {
-                notified = true;
-                self.context.notify(Notice::StillRunning);
+    pub(super) fn leave(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let began = Instant::now();
+            let mut notified = false;
+            while self.is_busy() {
+                if !notified && began.elapsed() > EXIT_NOTICE_DELAY {
+                    notified = true;
+                    self.context.notify(Notice::StillRunning);
+                }
+                tokio::time::sleep(EXIT_POLL_INTERVAL).await;
             }
-            tokio::time::sleep(EXIT_POLL_INTERVAL).await;
-        }
-        self.agents.send_deliveries().await;
-        self.stop().await;
+            agents::send_due_deliveries(&self.agents).await;
+            self.stop().await;
+        })
     }
 
     /// Serves until `stop` completes, then gives work in flight a grace period. Meanwhile it recovers interrupted
@@ -402,7 +394,7 @@ impl Host {
     /// The body of [`serve_until`](Self::serve_until).
     async fn run(self, settings: &Settings, stop: BoxFuture<'_, ()>) {
         // The periodic jobs need leases only if another agent can use the store.
-        let owner = if is_shared(settings) { self.holder().map(Holder::owner) } else { None };
+        let owner = self.lock.as_ref().filter(|_| is_shared(settings)).map(|lock| lock.holder.owner());
         let jobs = Jobs::new(&self.control, owner);
         let work = async {
             tokio::select! {
@@ -432,7 +424,7 @@ impl Host {
         }
         loop {
             tokio::time::sleep(tick).await;
-            self.agents.send_deliveries().await;
+            agents::send_due_deliveries(&self.agents).await;
         }
     }
 
@@ -464,19 +456,17 @@ impl Host {
 
     /// Stops the server, the agent runtime and the plugins. Work in flight gets a grace period.
     pub fn stop(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.shut_down())
-    }
-
-    async fn shut_down(&self) {
-        let server = self.server.lock().take();
-        let serving = async {
-            match server {
-                Some(server) => server.stop().await,
-                None => self.control.instance.shutdown(GRACE).await,
-            }
-        };
-        tokio::join!(serving, self.agents.stop(GRACE));
-        self.plugins.stop().await;
+        Box::pin(async move {
+            let server = self.server.lock().take();
+            let serving = async {
+                match server {
+                    Some(server) => server.stop().await,
+                    None => self.control.instance.shutdown(GRACE).await,
+                }
+            };
+            tokio::join!(serving, self.agents.stop(GRACE));
+            self.plugins.stop().await;
+        })
     }
 }
 
@@ -597,7 +587,7 @@ async fn open_with(
     let clock = Arc::new(SystemClock);
     let owner = options.engine.owner.clone();
     let control = Control::open_with(store.clone(), key.clone(), clock, options, types).await?;
-    let agents = Agents::new(&control, store, key, owner);
+    let agents = agents::start(&control, store, key, owner);
     Ok((control, agents))
 }
 

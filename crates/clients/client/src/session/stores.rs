@@ -228,3 +228,9 @@ pub(super) async fn instance_key(
 ) -> Result<InstanceKey, SessionError> {
     formwork_control::find_key(&*store.reader(), |id| super::keys::of_store(settings, id)).await
 }
+
+/// The connection settings of a PostgreSQL store. `None` also if they are invalid, which opening the store reports.
+pub(super) fn postgres_settings(settings: &Settings) -> Option<formwork_libpq::Settings> {
+    let Database::Postgres(url) = &settings.database else { return None };
+    formwork_libpq::Settings::resolve(url.expose(), &formwork_libpq::ClientDefaults::of_process()).ok()
+}

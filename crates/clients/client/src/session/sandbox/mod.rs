@@ -7,14 +7,12 @@ mod status;
 
 pub use status::ConfinementStatus;
 
+use super::stores;
 use crate::context::Context;
 use crate::error::SessionError;
-use formwork_config::{
-    ConfigError, ConfinementMode, DataDir, Database, Environment, PluginSettings, Risk, Settings,
-};
+use formwork_config::{ConfigError, ConfinementMode, DataDir, Environment, PluginSettings, Risk, Settings};
 use formwork_control::{InstalledModules, SentCodeAccess};
 use formwork_core_model::provider_work::ON_SERVER;
-use formwork_libpq::ClientDefaults;
 use formwork_plugin_host::Plugins;
 use formwork_sandbox::{Kernel, Policy};
 use formwork_secret::Secret;
@@ -48,13 +46,7 @@ impl ServerSandbox {
         let wanted = &settings.confinement;
         let data = std::path::absolute(settings.data_dir.path())
             .map_err(failed("find", settings.data_dir.path()))?;
-        let database = match &settings.database {
-            // Opening the store reports invalid settings.
-            Database::Postgres(url) => {
-                formwork_libpq::Settings::resolve(url.expose(), &ClientDefaults::of_process()).ok()
-            }
-            Database::Sqlite(_) | Database::Bucket(_) => None,
-        };
+        let database = stores::postgres_settings(settings);
         let kernel = Kernel::detect().map(|kernel| kernel.limited_to(wanted.landlock_limit));
         let active = match choose(wanted.mode, kernel)? {
             Ok(kernel) => Ok((kernel, policy::of_server(settings, &data, database.as_ref())?)),
