@@ -142,8 +142,7 @@ impl FormaHost {
             sources.add_recorded(&mut forma);
         }
         forma.guard_credentials(formwork_platform::Platform::catalog);
-        self.host.roots.add_sensitive_variables(&mut forma);
-        warnings.extend(self.host.roots.add_states(&mut forma));
+        warnings.extend(self.host.roots.complete(&mut forma));
         reject_errors(self.host.roots.take_ephemeral(&mut forma), &forma)?;
         forma.inputs = Some(SourceInputs::from_forma(&forma, &self.variables()));
         Ok((forma, warnings))

@@ -53,12 +53,12 @@ impl LookupFailure {
 
     /// Converts a failed request. The server's own diagnostics, if it sent any, are shown at the lookup's line.
     fn of_request(error: ClientError) -> Self {
-        let Some(refusal) = error.api() else { return Self::Request(error) };
-        let details = refusal.body.known_meta().details;
-        if !details.is_empty() {
-            return Self::Invalid(details.into_iter().map(diagnostic).collect());
+        let details = error.api().map_or_default(|refusal| refusal.body.known_meta().details);
+        if details.is_empty() {
+            Self::Request(error)
+        } else {
+            Self::Invalid(details.into_iter().map(diagnostic).collect())
         }
-        Self::Request(error)
     }
 }
 
@@ -117,12 +117,10 @@ impl LookupReader {
         self.log.lock().made.iter().find_map(|(question, lookup)| {
             let label = question.target.as_ref()?.as_str()?;
             let target = forma.targets.iter().find(|target| target.label.as_str() == label)?;
-            let message =
-                format!("Cannot look up {lookup} at the stored target `{label}`: the forma declares it");
-            let error = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
-                .refined(ErrorCode::LookupFailed)
-                .at(forma.source_map.place(&target.path));
-            Some(error.hint("pass the target itself to `lookup.data`, and not its `.res`"))
+            let subject = format!("{lookup} at the stored target `{label}`");
+            let hint = "pass the target itself to `lookup.data`, and not its `.res`";
+            let error = LookupFailure::diagnostic(&subject, "the forma declares it", hint);
+            Some(error.at(forma.source_map.place(&target.path)))
         })
     }
 

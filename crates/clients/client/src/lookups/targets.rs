@@ -136,6 +136,33 @@ impl InformedSources {
             Err(error) => TargetAnswer::Failed(error.to_string()),
         }
     }
+
+    /// The wanted resources of a source's stack that match the further `terms` of a query. `None` if they cannot be listed.
+    fn stored_in_stacks(
+        &self,
+        call: &SourceCall<'_>,
+        terms: &str,
+        is_wanted: impl Fn(&&FormaResource) -> bool,
+    ) -> Option<Vec<StoredResource>> {
+        let Server { client, runtime, options } = self.server()?;
+        let project_id = options.project_id.as_deref();
+        let list = |query: &String| {
+            runtime.block_on(reads::get(client, "/resources", &[("query", query)], project_id)).ok()
+        };
+        let mut log = self.log.lock();
+        let mut found = Vec::new();
+        for stack in stack_labels(call) {
+            let query = format!("stack:{}{terms}", Json::from(stack));
+            let listed = log.stored.entry(query).or_insert_with_key(list).as_ref()?;
+            found.extend(listed.iter().filter(&is_wanted).filter_map(|resource| {
+                Some(StoredResource {
+                    type_name: resource.type_name.clone(),
+                    properties: resource.properties.clone()?,
+                })
+            }));
+        }
+        Some(found)
+    }
 }
 
 impl Expander for InformedSources {
@@ -215,39 +242,17 @@ impl TargetReader for InformedSources {
     /// Lists the properties of the stack's stored resources of a type whose native ids begin with `id_prefix`: those at
     /// the source's target, and those that the source produced. `None` if they cannot be listed.
     fn stored(&self, call: &SourceCall<'_>, type_name: &str, id_prefix: &str) -> Option<Vec<Json>> {
-        let server = self.server()?;
         // A term that matches everything is an error.
         let ids = if id_prefix.is_empty() { String::new() } else { format!(" native_id:{id_prefix}*") };
-        let mut log = self.log.lock();
-        let mut found = Vec::new();
-        for stack in stack_labels(call) {
-            let query = format!("stack:{} type:{}{ids}", Json::from(stack), Json::from(type_name));
-            let listed = log.stored.entry(query).or_insert_with_key(|query| stored_resources(server, query));
-            let own = listed.as_ref()?.iter().filter(|resource| {
-                resource.target == call.expansion_context.target
-                    || resource.group.as_deref() == Some(call.label)
-            });
-            found.extend(own.filter_map(|resource| resource.properties.clone()));
-        }
-        Some(found)
+        let terms = format!(" type:{}{ids}", Json::from(type_name));
+        let found = self.stored_in_stacks(call, &terms, |resource| {
+            resource.target == call.expansion_context.target || resource.group.as_deref() == Some(call.label)
+        });
+        Some(found?.into_iter().map(|resource| resource.properties).collect())
     }
 
     fn own_resources(&self, call: &SourceCall<'_>) -> Option<Vec<StoredResource>> {
-        let server = self.server()?;
-        let mut log = self.log.lock();
-        let mut found = Vec::new();
-        for stack in stack_labels(call) {
-            let query = format!("stack:{}", Json::from(stack));
-            let listed = log.stored.entry(query).or_insert_with_key(|query| stored_resources(server, query));
-            for resource in
-                listed.as_ref()?.iter().filter(|resource| resource.group.as_deref() == Some(call.label))
-            {
-                if let Some(properties) = resource.properties.clone() {
-                    found.push(StoredResource { type_name: resource.type_name.clone(), properties });
-                }
-            }
-        }
-        Some(found)
+        self.stored_in_stacks(call, "", |resource| resource.group.as_deref() == Some(call.label))
     }
 
     fn look_up(&self, call: &SourceCall<'_>, type_name: &str, arguments: Json) -> TargetAnswer {
@@ -285,12 +290,6 @@ fn question(call: &SourceCall<'_>, type_name: &str) -> LookupRequest {
     type_name.clone_into(&mut question.name);
     question.target = Some(target);
     question
-}
-
-/// The stored resources that match a query; `None` if they cannot be listed.
-fn stored_resources(server: &Server, query: &str) -> Option<Vec<FormaResource>> {
-    let project_id = server.options.project_id.as_deref();
-    server.runtime.block_on(reads::get(&server.client, "/resources", &[("query", query)], project_id)).ok()
 }
 
 #[cfg(test)]

@@ -75,36 +75,23 @@ impl RootReader {
         crate::ephemeral::take_from(forma, &roots, &self.context.ephemeral)
     }
 
-    /// Lists the sensitive variables of a forma's roots in it, so that a server can use their stored values.
-    pub(crate) fn add_sensitive_variables(&self, forma: &mut Forma) {
-        let answers = self.answers.lock();
-        let roots: Vec<&RootDescription> = answers.values().flatten().collect();
-        for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-            let Some(description) = description_of(&root.properties, &roots) else { continue };
-            for secret in &description.sensitive_variables {
-                forma.sensitive_variables.push(SensitiveVariable {
-                    stack: root.stack.to_string(),
-                    label: root.label.to_string(),
-                    is_given: secret.is_given || is_input(&root.properties, &secret.name),
-                    ..secret.clone()
-                });
-            }
-        }
-    }
-
-    /// Lists in a forma the states that its roots take the place of, and the versions of their providers. Returns the
-    /// warnings about the states that they read.
-    pub(crate) fn add_states(&self, forma: &mut Forma) -> Vec<Diagnostic> {
+    /// Lists in a forma the sensitive variables of its roots, the versions of their providers, and the states that they
+    /// take the place of. Returns the warnings about the states that they read.
+    pub(crate) fn complete(&self, forma: &mut Forma) -> Vec<Diagnostic> {
         let answers = self.answers.lock();
         let links = self.links.lock();
         let roots: Vec<&RootDescription> = answers.values().flatten().collect();
         let mut warnings = Vec::new();
         for root in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
-            let Some(RootDescription { code, source, providers, .. }) =
-                description_of(&root.properties, &roots)
-            else {
-                continue;
-            };
+            let Some(description) = description_of(&root.properties, &roots) else { continue };
+            let RootDescription { code, source, providers, sensitive_variables, .. } = description;
+            // With this list, a server can use their stored values.
+            forma.sensitive_variables.extend(sensitive_variables.iter().map(|secret| SensitiveVariable {
+                stack: root.stack.to_string(),
+                label: root.label.to_string(),
+                is_given: secret.is_given || is_input(&root.properties, &secret.name),
+                ..secret.clone()
+            }));
             let (Some(workspace), Some(own)) =
                 (CallView::new(&root.properties).workspace(), code.modules.get(""))
             else {
