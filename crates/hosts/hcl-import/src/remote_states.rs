@@ -19,7 +19,7 @@ use formwork_core_model::setting_names::holds_credential;
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::expr::TraversalOperator;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal_operator};
-use formwork_hcl::{Configuration, TopLevelBlock, Type, Variable};
+use formwork_hcl::{Configuration, REMOTE_STATE, TopLevelBlock, Type, Variable};
 use formwork_plugin_terraform::state_file::{Instance, StateFile, selects};
 use formwork_secret::has_secret_form;
 use serde_json::{Map, Value as Json};
@@ -361,7 +361,7 @@ impl<'a> Translator<'a> {
                 ),
                 None => format!(
                     "the outputs of `{address}` are variables, which do not follow them: no stack has these outputs. \
-                     Import that state first to get lookups, or check the defaults for secrets before you commit them"
+                     Import that state first to get lookups"
                 ),
             };
             this.warnings.push(warning(Cause::RemoteState, declared, None, &message));
@@ -369,8 +369,16 @@ impl<'a> Translator<'a> {
             let own = names.remove(&(address.clone(), name.to_owned())).unwrap_or_default();
             let description =
                 format!("The output `{name}` of `{address}`. Once a stack has it, use `lookup.stack` in its place.");
-            Ok(this.property(&added_variable(own, description), Some(value), is_secret))
+            let variable = Variable { is_required: this.has_unknown_secrets(instance), ..added_variable(own, description) };
+            Ok(this.property(&variable, Some(value), is_secret))
         })
+    }
+
+    /// Whether a data source has outputs that may be sensitive without a mark, and so stay out of the code.
+    /// `terraform_remote_state` drops the marks, and only a stack with the same outputs knows them.
+    pub(crate) fn has_unknown_secrets(&self, instance: &Instance) -> bool {
+        let declared = self.blocks.get(&instance.resource).filter(|_| instance.provider_type == REMOTE_STATE);
+        declared.is_some_and(|(declared, _)| stack_of(self.source, declared, instance).is_none())
     }
 
     /// Warns if a block calculates which state to read, since the translation fixes that choice, and pins the variables

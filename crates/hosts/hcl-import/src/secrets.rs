@@ -302,14 +302,14 @@ impl<'a> Translator<'a> {
         !used.is_empty() && used.iter().all(is_kept)
     }
 
-    /// Whether a data source with a secret is behind some mentions.
+    /// Whether a data source that may have a secret is behind some mentions.
     fn reads_secret(&self, mentions: Mentions) -> bool {
         let source = self.source;
         let reached = self.reached(mentions);
         source.state.data.iter().filter(|instance| reached.contains(&instance.resource)).any(|instance| {
             let class = source.classes.get(&format!("data.{}", instance.provider_type));
             let attributes = &instance.json.expose()["attributes"];
-            let mut has_secret = false;
+            let mut has_secret = self.has_unknown_secrets(instance);
             for (key, field) in class.iter().flat_map(|class| fields(&class.block, Level::Resource)) {
                 visit_stored(&attributes[&key], &field.shape, field.is_secret, &mut |text, is_secret| {
                     has_secret |= is_secret && !text.is_empty();

@@ -152,7 +152,7 @@ fn another_state_is_the_one_stack_that_has_its_outputs() {
     let unrelated = [("other", json!({"region": "west"}))];
     for stacks in [&[][..], &unrelated, &[("one", same.clone()), ("other", same)]] {
         let draft = reading_network(stacks);
-        assert_has(&draft.text, &["net_vpc: String = \"vpc-0a1b2c3d\"", "name = properties.net_vpc"]);
+        assert_has(&draft.text, &["net_vpc: String\n", "name = properties.net_vpc"]);
         assert_eq!(causes(&draft), [(1, Cause::RemoteState)]);
         assert!(!draft.text.contains("hunter2"), "{}", draft.text);
     }
@@ -167,12 +167,30 @@ fn an_unused_output_is_not_written_and_a_stack_with_common_values_is_in_doubt() 
     let objects = [("x_box.a", json!({})), ("data.terraform_remote_state.net", json!({"outputs": outputs}))];
     let root = Root { files: &[("main.tf", hcl)], objects: &objects, ..Root::default() };
     let alone = root.draft();
-    assert!(alone.text.contains("10.0.0.0/16") && !alone.text.contains("hunter2"), "{}", alone.text);
+    assert!(alone.text.contains("net_range") && !alone.text.contains("net_admin"), "{}", alone.text);
 
     for (label, warnings) in [("net", 0), ("dev", 1)] {
         let stacks = [(label, outputs["value"].clone())];
         let draft = Root { stacks: &stacks, ..root }.draft();
         assert!(draft.has_lookups() && draft.warnings.len() == warnings, "{:?}", draft.warnings);
+    }
+}
+
+#[test]
+fn an_output_of_a_state_that_no_stack_has_is_not_written() {
+    for expression in ["local.pin", "\"${local.pin} ${timestamp()}\""] {
+        let hcl = format!(
+            "data \"terraform_remote_state\" \"db\" {{}}\n\
+             locals {{ pin = data.terraform_remote_state.db.outputs.pin }}\n\
+             resource \"x_box\" \"a\" {{ name = {expression} }}\n"
+        );
+        let outputs = json!({"value": {"pin": "hunter2"}, "type": []});
+        let objects = [
+            ("x_box.a", json!({"name": "hunter2 today"})),
+            ("data.terraform_remote_state.db", json!({"outputs": outputs})),
+        ];
+        let draft = Root { files: &[("main.tf", &hcl)], objects: &objects, ..Root::default() }.draft();
+        assert!(!draft.text.contains("hunter2"), "{}", draft.text);
     }
 }
 

@@ -305,7 +305,7 @@ impl Import<'_> {
             lines.push("The changes above were not made. Edit the code until the plan shows only those that you want.".to_owned());
         }
         lines.extend(secrets.iter().map(|Assignment { name, .. }| {
-            format!("The secret variable `{name}` has no value in the code: set `FORMWORK_VAR_{name}`, or pass `--var-file`.")
+            format!("The variable `{name}` may be secret, and has no value in the code: set `FORMWORK_VAR_{name}`, or pass `--var-file`.")
         }));
         if self.root.is_none() {
             lines.push(

@@ -181,13 +181,10 @@ impl Root {
         passed.into_iter().rev().map(|(own, root)| (root, own)).collect()
     }
 
-    /// The values of the secret properties that a forma's text declares.
+    /// The values of the properties that a forma's text declares and that no file may hold: the secret ones, and the
+    /// outputs of other states that may be secret.
     pub(super) fn secrets(&self, code: &str) -> Vec<Assignment> {
-        // A secret property is the line after a `@….Sensitive` annotation.
-        let lines: Vec<&str> = code.lines().map(str::trim).collect();
-        let marked =
-            lines.windows(2).filter(|pair| pair[0].starts_with('@') && pair[0].ends_with(".Sensitive"));
-        let names = marked.filter_map(|pair| Some(pair[1].split_once(':')?.0.trim_matches('`')));
+        let names = withheld_variables(code, self.remote_values.expose());
         let values = secret_candidates(&self.configuration, self.variables.expose());
         let assignment = |name: &str| {
             let value = values
@@ -197,7 +194,7 @@ impl Root {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             Some(Assignment { name: name.to_owned(), value: Some(value) })
         };
-        names.filter_map(assignment).collect()
+        names.into_iter().filter_map(assignment).collect()
     }
 
     /// Installs its modules and providers, and finds the classes of its resources and data sources.
@@ -354,6 +351,20 @@ impl Root {
     }
 }
 
+/// The properties with a `@….Sensitive` annotation, and those among `remote_values` that have no value in the code.
+fn withheld_variables<'c>(code: &'c str, remote_values: &Value) -> Vec<&'c str> {
+    let lines: Vec<&str> = code.lines().map(str::trim).collect();
+    let withheld = |&[before, line, next]: &[&'c str; 3]| {
+        let name = line.split_once(':')?.0.trim_matches('`');
+        let is_marked = before.starts_with('@') && before.ends_with(".Sensitive");
+        // The formatter moves a long default to the next line.
+        let default = line.split_once('=').map(|(_, rest)| if rest.is_empty() { next } else { rest.trim() });
+        let lacks_value = default.is_none_or(|default| default == "null" || default.starts_with("throw("));
+        (is_marked || lacks_value && remote_values.get(name).is_some()).then_some(name)
+    };
+    lines.array_windows().filter_map(withheld).collect()
+}
+
 /// The version of a registry's module that Terraform has installed, or else the call's constraint. A newer version
 /// could plan changes.
 fn version_in_use(call: &Call, directory: &Path) -> Option<String> {
@@ -378,6 +389,14 @@ pub(super) fn installed_module(directory: &Path, key: &str, member: &str) -> Opt
 mod tests {
     use super::*;
     use std::fs;
+
+    #[test]
+    fn an_output_of_another_state_is_withheld_unless_the_code_has_its_value() {
+        let code = "class Settings {\n  @formae.Sensitive\n  key: String\n  size: Number\n  db_pin: String\n  \
+                    db_zones: Any =\n    throw(\"required\")\n  db_host: String =\n    \"host\"\n}\n";
+        let remote = serde_json::json!({ "db_pin": "a", "db_zones": ["b"], "db_host": "host" });
+        assert_eq!(withheld_variables(code, &remote), ["key", "db_pin", "db_zones"]);
+    }
 
     #[test]
     fn a_module_needs_the_source_directory_if_it_reads_a_file_or_runs_a_script_there() {
