@@ -39,7 +39,7 @@ pub struct UpdateRequest {
     /// Which object.
     pub native_id: NativeId,
     /// Its previous properties. Write-only ones have the values that were last sent, so do not log them. Other secrets are
-    /// left out.
+    /// left out, but a content with a mode has a placeholder if it was public until now.
     pub prior_properties: Json,
     /// Its desired properties.
     pub desired_properties: Secret<Json>,

@@ -66,8 +66,17 @@ impl ResourcePlugin for Blobs {
     async fn update(
         &self,
         context: &CallContext,
-        request: UpdateRequest,
+        mut request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
+        // Like a LOCAL file, a blob is closed when its public text becomes secret.
+        let mut blob = request.desired_properties.expose().clone();
+        if request.prior_properties["text"].is_string()
+            && !request.secret_paths.is_empty()
+            && blob["bits"].is_null()
+        {
+            blob["bits"] = "0600".into();
+        }
+        request.desired_properties = Secret::new(blob);
         self.0.update(context, request).await
     }
 
@@ -232,6 +241,21 @@ async fn nothing_can_refer_to_the_checksum_of_the_secret_spelling() {
     let error = all_text(&world.apply(stack("prod", "/prod", &[pin("secretText"), copy])).await.unwrap_err());
     assert!(error.contains("which a blob with `secretText` never reports"), "{error}");
     assert!(error.contains("give that blob its secret as `text`, with `bits` 0600"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plugin_can_tell_content_that_becomes_secret_from_a_new_secret() {
+    let public = |text: &str| json!({ "name": "pin", "text": text });
+    let mut earlier_secret = pin("text");
+    earlier_secret["text"]["$value"] = "pin-0815".into();
+    for (before, bits) in
+        [(public(PIN), Some("0600")), (public("none"), Some("0600")), (earlier_secret, None)]
+    {
+        let (world, _) = world(declared(), None).await;
+        world.apply(stack("prod", "/prod", &[before])).await.unwrap();
+        world.apply(stack("prod", "/prod", &[pin("text")])).await.unwrap();
+        assert_eq!(world.cloud().objects[&NativeId::from("pin")]["bits"].as_str(), bits);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -34,13 +34,29 @@ impl Calls {
         row: &RowId,
         update: Update<'_>,
     ) -> (Json, Secret<Json>) {
-        let Update { schema, prior, sent, is_certain, desired, filled, kept, .. } = update;
+        let Update { schema, prior, sent, written, is_certain, desired, filled, kept } = update;
         let earlier = self.earlier_values(plugin, step, row, update).await;
         let write_only = WriteOnly { schema, earlier: earlier.expose(), desired: filled, is_certain };
         let patch =
             Patcher { schema, sent, filled, kept }.document(prior, desired, write_only.removals(prior));
         let mut properties = without_secrets(prior);
         write_only.add_to(&mut properties);
+        // A content that becomes secret is concealed already. Its plugin must learn that it was public, to tighten its mode.
+        let contents = self.registry.hints().contents(&schema.type_name);
+        let follows_hints = self.plan.types.get(&schema.type_name).is_some_and(PinnedType::follows_hints);
+        for content in contents.iter().filter(|content| follows_hints && content.mode.is_some()) {
+            for name in &content.properties {
+                let path = Path::of([name]);
+                let is_concealed =
+                    matches!(prior.at(&path), Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
+                if is_concealed
+                    && written.at(&path).is_some_and(|value| without_secrets(&value).is_string())
+                    && let Some(members) = properties.as_object_mut()
+                {
+                    members.insert(name.clone(), PLACEHOLDER.into());
+                }
+            }
+        }
         (properties, Secret::new(patch))
     }
 
