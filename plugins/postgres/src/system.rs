@@ -92,6 +92,16 @@ pub(crate) async fn is_system(session: &Session, type_name: &str, id: &Id) -> Re
         }
         "Database" if id.part(0) == "postgres" => return Ok(true),
         "Extension" if id.part(1) == "plpgsql" => return Ok(true),
+        // The administrator may have changed what everybody can do with the default template, or in its copies.
+        "Grant" if id.part(0) == "template1" && id.part(5) == "public" => match (id.part(1), id.part(3)) {
+            ("SCHEMA", "public") => return Ok(false),
+            ("DATABASE", _) => {
+                let is_original = "SELECT FROM pg_database WHERE datname = 'template1' \
+                    AND ARRAY(SELECT DISTINCT privilege_type FROM aclexplode(datacl) WHERE grantee = 0) = ARRAY['CONNECT']";
+                return session.any(is_original, &[]).await;
+            }
+            _ => {}
+        },
         "Schema" => {
             // 2200 is the `public` that every new database has; once it has another owner, it is that owner's.
             let sql = "SELECT FROM pg_namespace WHERE nspname = $1 AND (nspname LIKE 'pg\\_%' \

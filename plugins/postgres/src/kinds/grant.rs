@@ -123,9 +123,11 @@ impl ResolvedGrant {
         if held.is_empty() || self.is_of_owner() {
             return Ok(true);
         }
-        // The plugin itself grants the target's user `CONNECT`, in `borrow::keep_access`.
+        // The plugin itself grants the target's user `CONNECT`, in `borrow::keep_access`. `initdb` leaves that to PUBLIC on
+        // `template1`.
         let is_kept_access = held == PrivilegeSet::of_model(&json!({ "privileges": ["CONNECT"] }))
-            && session.pool().target.user == self.granting.grantee.as_str();
+            && (session.pool().target.user == self.granting.grantee.as_str()
+                || self.grantee == 0 && self.name.as_str() == "template1");
         let defaults = self.kind.defaults(session, self.oid, self.grantee).await?;
         Ok(is_kept_access || defaults.values().any(|default| *default == held))
     }

@@ -1,7 +1,8 @@
 //! An admin with `CREATEROLE` and `CREATEDB` that is not a superuser, as managed services give.
 
 use crate::support::{
-    DATABASE, DEFAULTS, FUNCTION, Fixture, GRANT, GRANT_ON_ALL, ROLE, SCHEMA, TABLE, failure, succeeded, with,
+    DATABASE, DEFAULTS, FUNCTION, Fixture, GRANT, GRANT_ON_ALL, ROLE, SCHEMA, Server, TABLE, failure,
+    succeeded, with,
 };
 use formwork_model::Json;
 use formwork_plugin::{OperationErrorCode, ResourcePlugin as _};
@@ -188,5 +189,21 @@ async fn system_objects_are_marked_for_discovery_only() {
         // An object that was imported before it counted as a system object has not drifted.
         found.as_object_mut().unwrap().remove("system");
         assert_eq!(fixture.seen(kind, &id.into(), Some(&found)).await, found);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoke_on_the_default_template_can_be_declared_and_is_discovered() {
+    let Some(mut fixture) = Fixture::new().await else { return };
+    let server = tokio::task::spawn_blocking(|| Server::start().unwrap()).await.unwrap();
+    fixture.target = server.socket();
+    for (object_type, object) in [("DATABASE", "template1"), ("SCHEMA", "public")] {
+        let revoke = json!({
+            "database": "template1", "objectType": object_type, "object": object, "role": "public", "privileges": [],
+        });
+        let (id, _) = fixture.made(GRANT, revoke).await;
+        assert!(fixture.list(GRANT, &[("database", "template1")]).await.contains(&id.to_string()));
+        let found = fixture.seen(GRANT, &id, None).await;
+        assert_eq!((&found["privileges"], found.get("system")), (&json!([]), None), "{id}");
     }
 }
