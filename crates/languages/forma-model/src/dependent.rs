@@ -9,16 +9,8 @@ use std::sync::Arc;
 
 /// The members of a forma's JSON form that are not declarations, or are compared value by value. A difference in any
 /// other member is an error, since it would be stored and shown.
-const COMPARED_APART: [&str; 8] = [
-    "Properties",
-    "Config",
-    "Outputs",
-    "Schemas",
-    "ConfigSchema",
-    "SecretKeys",
-    "SourceInputs",
-    "HasIgnoredOutputs",
-];
+const COMPARED_APART: [&str; 7] =
+    ["Properties", "Config", "Outputs", "Schemas", "ConfigSchema", "SecretKeys", "SourceInputs"];
 
 /// A part of a forma that depends on a secret variable and cannot be secret, with its name in a sentence.
 type Refusal = (Path, String);

@@ -44,8 +44,6 @@ pub struct Forma {
     pub known_targets: Vec<Named>,
     /// Named values to show after an apply; they belong to [`output_stack`](Self::output_stack).
     pub outputs: IndexMap<Arc<str>, Expr>,
-    /// Whether its faulty top-level `outputs` was left out. Only a forma that 0.5.0 or earlier has evaluated can say so.
-    pub has_ignored_outputs: bool,
     /// The resources that the user singles out for this apply.
     pub selection: Selection,
     /// The variables that it was evaluated with, if the client has recorded them.

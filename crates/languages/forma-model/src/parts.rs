@@ -35,8 +35,6 @@ pub struct Part {
     pub outputs: IndexMap<Arc<str>, Expr>,
     /// Its [`Forma::output_stack`].
     pub output_stack: Option<Arc<str>>,
-    /// Its [`Forma::has_ignored_outputs`].
-    pub has_ignored_outputs: bool,
     /// Whether its file could not be evaluated. It then only names its stacks, and a destroy takes their resources from the state.
     pub is_unevaluated: bool,
     /// Its path in the source map.

@@ -119,7 +119,6 @@ pub(crate) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
     let without_outputs = |part: &formwork_forma_model::Part| {
         let mut part = part.clone();
         part.outputs.clear();
-        part.has_ignored_outputs = false;
         part
     };
     Ok(Some(Forma {

@@ -175,7 +175,6 @@ impl Merger {
             properties: forma.properties,
             lookups: forma.lookups,
             outputs: forma.outputs,
-            has_ignored_outputs: forma.has_ignored_outputs,
             is_unevaluated: false,
             path: self.sources.push("Parts", node),
         };

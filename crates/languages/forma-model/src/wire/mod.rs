@@ -79,8 +79,6 @@ struct Document {
     #[serde(default)]
     outputs: IndexMap<Arc<str>, Json>,
     #[serde(default)]
-    has_ignored_outputs: bool,
-    #[serde(default)]
     selection: Selection,
     source_inputs: Option<crate::SourceInputs>,
     #[serde(default)]
@@ -120,7 +118,6 @@ struct DeclaredPart {
     lookups: Vec<usize>,
     outputs: IndexMap<Arc<str>, Json>,
     output_stack: Option<Arc<str>>,
-    has_ignored_outputs: bool,
     is_unevaluated: bool,
 }
 
@@ -269,7 +266,6 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         waiting: document.waiting,
         observers: Vec::new(),
         outputs: reader.outputs(document.outputs, &Path::root())?,
-        has_ignored_outputs: document.has_ignored_outputs,
         selection: document.selection,
         inputs: document.source_inputs,
         lookups: document.lookups,
@@ -379,7 +375,6 @@ impl Reader<'_> {
             lookups: own,
             outputs: self.outputs(part.outputs, &path)?,
             output_stack: part.output_stack,
-            has_ignored_outputs: part.has_ignored_outputs,
             is_unevaluated: part.is_unevaluated,
             path,
         })

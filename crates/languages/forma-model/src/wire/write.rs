@@ -88,7 +88,6 @@ fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
         ("RootInputs", outputs(&forma.root_inputs, secrets)),
-        ("HasIgnoredOutputs", json!(forma.has_ignored_outputs.then_some(true))),
         ("SourceInputs", if secrets == Secrets::Clear { json!(forma.inputs) } else { Json::Null }),
         (
             "PackageVersions",
@@ -155,7 +154,6 @@ fn part(forma: &Forma, part: &crate::Part, secrets: Secrets) -> Json {
         ("Lookups", part.lookups.iter().filter_map(position).collect()),
         ("Outputs", outputs(&part.outputs, secrets)),
         ("OutputStack", json!(part.output_stack)),
-        ("HasIgnoredOutputs", json!(part.has_ignored_outputs.then_some(true))),
         ("IsUnevaluated", json!(part.is_unevaluated.then_some(true))),
     ])
 }

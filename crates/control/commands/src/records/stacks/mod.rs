@@ -413,9 +413,6 @@ pub(crate) async fn stacks_labelled(
 
 /// The writes that update stack records to match a forma. `shared` holds the named policies, and `absent` the records of
 /// its roots that do not exist.
-///
-/// # Errors
-/// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
 #[allow(clippy::too_many_arguments, reason = "it has one caller, which reads the records")]
 fn record_writes(
     services: &Services,
@@ -426,7 +423,7 @@ fn record_writes(
     known: &[NamedStack],
     shared: &BTreeMap<String, Json>,
     absent: &[StoredRecord<absent_roots::AbsentRoot>],
-) -> Result<RecordChanges, ControlError> {
+) -> RecordChanges {
     let mut writes = Vec::new();
     let mut settings = Vec::new();
     let references = ReferenceNames::from_steps(&plan.steps);
@@ -439,7 +436,6 @@ fn record_writes(
         after.outputs.extend(outputs::declared(forma, label));
         after.outputs.extend(sealed_outputs(services, forma, label, id, before.as_ref()));
         let mut before = before.unwrap_or_default();
-        outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
         // The record is written when the operation begins, so new outputs and safeguards are marked until it
         // succeeds.
         unconfirmed_outputs::mark(forma, &mut before, &mut after);
@@ -525,7 +521,7 @@ fn record_writes(
         unconfirmed_outputs::hold_back(&before, &mut after);
         writes.push(stack.write(&plan.project, &after));
     }
-    Ok(RecordChanges { writes, settings })
+    RecordChanges { writes, settings }
 }
 
 /// The digest of a forma's variables, as the record of a stack keeps it.

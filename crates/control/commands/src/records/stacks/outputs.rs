@@ -54,27 +54,6 @@ pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
     public.map(|output| (output.name.to_owned(), wire::write_value(output.value))).collect()
 }
 
-/// Rejects the removal of a stack's outputs by a forma whose top-level `outputs` is ignored: it may still declare them.
-///
-/// # Errors
-/// `VALIDATION_FAILED`.
-pub(crate) fn check_none_lost(
-    forma: &Forma,
-    stack: &str,
-    [before, after]: [&OutputDeclarations; 2],
-) -> Result<(), ControlError> {
-    let is_ignored = forma.part_of(stack).map_or(forma.has_ignored_outputs, |part| part.has_ignored_outputs);
-    let lost = before.keys().find(|name| is_ignored && !after.contains_key(*name));
-    let Some(name) = lost else { return Ok(()) };
-    let message = format!(
-        "The stack `{stack}` would lose its output `{name}`, because the top-level `outputs` is ignored"
-    );
-    let error = Diagnostic::error(ErrorCode::WrongType, Path::root(), message);
-    let mut found = Diagnostics::default();
-    found.push(error.hint("correct `outputs`; or, if it is a helper value, mark it `local` or `hidden`"));
-    Err(ControlError::invalid_template(&found))
-}
-
 /// Whether a declared value contains a secret, or a reference that is marked as opaque.
 pub(crate) fn is_secret(value: &Expr) -> bool {
     let is_opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;

@@ -59,7 +59,7 @@ pub(crate) async fn records_for(
     let mut shared = named_policies(services, project).await?;
     shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
     let absent = absent_roots::among(&*services.reader, project, &forma.root_states).await?;
-    let mut records = record_writes(services, forma, mode, origin, plan, stacks, &shared, &absent)?;
+    let mut records = record_writes(services, forma, mode, origin, plan, stacks, &shared, &absent);
     absent_roots::announce(forma, origin, project, &absent, &mut records);
     records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
     let RecordChanges { writes, settings } = policy_writes(services, project, forma).await?;
