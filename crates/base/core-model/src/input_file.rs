@@ -3,7 +3,7 @@
 
 use crate::{Label, Secret};
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The bytes of a file. They may contain secrets, so they are stored only encrypted.
@@ -24,4 +24,11 @@ pub struct InputFile {
     /// Whether the plan's [attachments](crate::PlanAttachments::files) have its bytes. Any other must be unchanged when the
     /// plan starts.
     pub is_carried: bool,
+}
+
+impl InputFile {
+    /// The name under which a request's uploads have the SHA-256, in hex, of a file that the client has but does not send.
+    pub fn checksum_name(path: &Path) -> PathBuf {
+        format!("sha256:{}", path.display()).into()
+    }
 }

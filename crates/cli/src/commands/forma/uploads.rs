@@ -6,20 +6,22 @@ use crate::session::Session;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_config::{Environment, Settings};
-use formwork_core_model::{Expr, PluginHints};
+use formwork_core_model::{Expr, InputFile, PluginHints};
 use formwork_forma::Forma;
 use formwork_hcl::PrivateFile;
 use formwork_plugin::HostPaths;
 use serde_json::{Map, Value};
+use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 /// The most bytes that are sent with a forma. In Base64 they leave it a third of a request.
 const MAX_BYTES: usize = 32 << 20;
 
-/// The `uploads` of a request. Leaving a file out is no error, since the server may have it or not need it.
+/// The `uploads` of a request. Leaving a file out is no error, since the server may have it or not need it. Its
+/// checksum is sent instead, so that the server does not take another file for it.
 pub(super) fn for_server(session: &Session, forma: &Forma) -> Option<Value> {
     if session.is_embedded() {
         return None;
@@ -33,6 +35,9 @@ pub(super) fn for_server(session: &Session, forma: &Forma) -> Option<Value> {
         if let Some(bytes) = read(&path, &own, room) {
             room -= bytes.len();
             files.insert(path.to_string_lossy().into_owned(), BASE64_STANDARD.encode(bytes).into());
+        } else if let Some(checksum) = checksum(&path) {
+            let name = InputFile::checksum_name(&path);
+            files.insert(name.to_string_lossy().into_owned(), BASE64_STANDARD.encode(checksum).into());
         }
     }
     (!files.is_empty()).then_some(Value::Object(files))
@@ -78,6 +83,18 @@ fn read(path: &Path, own: &HostPaths, limit: usize) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
+/// The SHA-256 of a regular file, in hex.
+fn checksum(path: &Path) -> Option<String> {
+    let length = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
+    let mut reader = BufReader::with_capacity(64 << 10, File::open(path).ok()?.take(length));
+    let mut hasher = Sha256::new();
+    while !reader.fill_buf().ok()?.is_empty() {
+        hasher.update(reader.buffer());
+        reader.consume(reader.buffer().len());
+    }
+    Some(formwork_secret::hex(&hasher.finalize()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -98,6 +115,7 @@ mod tests {
 
         assert_eq!(read(&at("app.zip"), &own, 4), Some(b"four".to_vec()));
         assert_eq!(read(&at("app.zip"), &own, 3), None);
+        assert_eq!(checksum(&at("app.zip")), Some(formwork_secret::hex(&Sha256::digest("four"))));
         for name in ["", "missing", "data/state", "link.zip", ".aws/config", ".env"] {
             assert_eq!(read(&at(name), &own, MAX_BYTES), None, "{name}");
         }

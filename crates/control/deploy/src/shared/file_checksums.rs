@@ -64,6 +64,11 @@ impl Checksums {
         location.is_file() || self.sha256(location).is_some()
     }
 
+    /// Whether the checksum of a file is known: it is not missing, private, unreadable or too large.
+    pub fn is_readable(&self, location: &Path) -> bool {
+        self.sha256(location).is_some()
+    }
+
     /// The bytes of a regular file, unless they are more than `limit`. A provider will get them, so they are read in its
     /// sandbox.
     pub fn content(&self, location: &Path, limit: usize) -> Option<FileContent> {

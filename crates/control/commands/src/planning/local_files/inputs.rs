@@ -30,7 +30,7 @@ impl LocalFiles<'_> {
     /// declarations. `carried` has the files that an approved plan was shown with, and gets those of this one.
     ///
     /// # Errors
-    /// The store fails.
+    /// The store fails, or this disk has another file in the place of an upload that the client did not send.
     pub(crate) async fn record(
         &self,
         output: &mut PlanOutput,
@@ -87,6 +87,9 @@ impl LocalFiles<'_> {
                 }
                 continue;
             };
+            if is_input && is_uploaded && !shown.contains_key(&file.location) {
+                self.check_unsent(&plan.steps[step], &file, options).await?;
+            }
             let step = &mut plan.steps[step];
             step.metadata.files.insert(file.property.pointer(), digest.clone());
             if is_input {
@@ -103,6 +106,30 @@ impl LocalFiles<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Fails if the client sent only the checksum of an upload, and neither that nor the step's is of the file on this disk.
+    async fn check_unsent(
+        &self,
+        step: &Step,
+        file: &NamedFile,
+        options: &PlanOptions,
+    ) -> Result<(), ControlError> {
+        let name = InputFile::checksum_name(&self.path(&step.target.name, &file.name));
+        let Some(checksum) = options.uploads.get(&name) else { return Ok(()) };
+        let is_meant = || {
+            self.checksums.is_of(&String::from_utf8_lossy(checksum.expose()), &file.location)
+                || self.has_checksum(step, file, None)
+                || !self.checksums.is_readable(&file.location)
+        };
+        if BlockingPool::default().run(is_meant).await {
+            return Ok(());
+        }
+        Err(ControlError::validation(format!(
+            "`{}`, which `{}` uploads, is too large or too private to send, and the server has another file at that path. \
+             Put yours there.",
+            file.name, step.label
+        )))
     }
 
     /// The files that the steps send, and those that they are known to write. Each step keeps only the digests of its other files.

@@ -6,7 +6,7 @@ use crate::world::{Sealed as _, World, approving};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, OutsideTypes, Proposal, RequestOptions, Requirement, Submission,
 };
-use formwork_core_model::{ErrorCode, Json, OperationId, PluginHints, Secret};
+use formwork_core_model::{ErrorCode, InputFile, Json, OperationId, PluginHints, Secret};
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::{Record as _, Store as _, StoredFile};
 use serde_json::json;
@@ -184,6 +184,22 @@ async fn a_review_takes_an_upload_from_its_request_or_else_from_the_disk_and_nee
     let forma = with(things("api=4 new=1"), "/Resources/1/Properties/source", json!(service.archive()));
     let Err(error) = submit(forma, None).await else { panic!("it was submitted") };
     assert!(error.message.contains("which `new` uploads, is missing"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_on_the_disk_stands_in_for_an_unsent_upload_only_if_it_is_the_same() {
+    let service = Service::new().await;
+    let world = &service.bench.world;
+    let plan = async |on_disk: &str| {
+        let mut request = world.request(service.release(on_disk));
+        let checksum = formwork_core_model::sha256_hex(b"the client's").into_bytes();
+        let name = InputFile::checksum_name(&service.archive());
+        request.options.uploads.insert(name, Arc::new(Secret::new(checksum)));
+        world.control.formae.plan(&world.admin, &request).await.map(drop)
+    };
+    plan("the client's").await.unwrap();
+    let error = plan("the server's").await.unwrap_err();
+    assert!(error.message.contains("the server has another file at that path"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
