@@ -9,6 +9,7 @@ use crate::credentials::policy_document;
 use crate::definition::Env;
 use crate::document::Document;
 use crate::ids::new_id;
+use crate::marks::{COPY_OF, copy_links};
 use crate::pause;
 use crate::view::iso;
 use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
@@ -162,6 +163,11 @@ pub(crate) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: 
     system.insert("status".to_owned(), json!("pending"));
     system.insert("attempts".to_owned(), json!(0));
     system.insert("next_attempt_at".to_owned(), json!(iso(now)));
+    if payload["resource_type"] == "generation" {
+        system.insert(COPY_OF.to_owned(), payload["resource_id"].clone());
+    }
+    let mut links = copy_links(&system);
+    links.push(Link { field: "webhook_id".to_owned(), to: webhook.to_owned() });
     let properties = json!({ "webhook_id": webhook, "event_type": payload["event"], "payload": payload });
     NewObject {
         id: new_id("wh_deliv"),
@@ -169,7 +175,7 @@ pub(crate) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: 
         project: Some(project.clone()),
         doc: Document { properties, sealed: Vec::new(), system }.to_json(),
         keys: Vec::new(),
-        links: vec![Link { field: "webhook_id".to_owned(), to: webhook.to_owned() }],
+        links,
     }
 }
 

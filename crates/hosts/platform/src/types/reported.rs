@@ -5,7 +5,7 @@ use crate::caller::CallerKind;
 use crate::definition::{Act, Env, Extra, WriteContext};
 use crate::document::Document;
 use crate::draft::CHANGED_BY;
-use crate::marks::{PAUSED, PURGED, UNFINISHED};
+use crate::marks::{PAUSED, PURGED, UNFINISHED, copy_link};
 use crate::project::{ProjectSettings, TraceContentMode};
 use crate::rewrite::{clear, rewrite};
 use crate::route::{RelatedList, RestAction, RestRoute, UpdateMode};
@@ -73,11 +73,33 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
         CallerKind::User => "user",
         CallerKind::ApiKey => "api_key",
     };
+    purge_copies(tx, act.env, &act.object.id, content)?;
     let purged = rewrite(tx, act.env, &act.object, |document| {
         take_out(document, content, &Purge { at: &now, kind, by: act.actor.as_str() });
         document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
     })?;
     representation(act.entry, &purged)
+}
+
+/// Removes a record's `content` from the deliveries of its events, and its answer from its eval result.
+fn purge_copies(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, content: &[&str]) -> Result<(), DomainError> {
+    for (copy, ..) in tx.links_to(&copy_link(id).to, usize::MAX)? {
+        let Some(copy) = tx.get(&copy)? else { continue };
+        rewrite(tx, env, &copy, |document| {
+            clear(document, "output");
+            for name in content {
+                if let Some(value) = document.properties.pointer_mut(&format!("/payload/data/{name}")) {
+                    *value = Json::Null;
+                }
+            }
+            // A scorer's reasons quote the answer.
+            let scores = document.properties.get_mut("scores").and_then(Json::as_array_mut);
+            for score in scores.into_iter().flatten().filter_map(Json::as_object_mut) {
+                score.shift_remove("reasoning");
+            }
+        })?;
+    }
+    Ok(())
 }
 
 /// When and by whom content was purged.
@@ -180,6 +202,7 @@ pub(crate) fn purge_before(
     let mut purged = 0;
     // The oldest come first.
     for record in page.items.iter().take_while(|record| record.created_at < before) {
+        purge_copies(tx, env, &record.id, content)?;
         rewrite(tx, env, record, |document| take_out(document, content, &sweep))?;
         purged += 1;
     }

@@ -4,10 +4,12 @@ use super::queued;
 use crate::automation::{events, queue};
 use crate::definition::{Act, Definition, Extra, Filter, PlatformType};
 use crate::findings::Refusal;
+use crate::marks::copy_links;
 use crate::route::{RestAction, RestRoute};
 use crate::view::representation;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use serde_json::Map;
 
 pub(crate) struct WebhookDelivery;
 
@@ -72,6 +74,11 @@ impl PlatformType for WebhookDelivery {
     /// Removes the deleted delivery from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
+    }
+
+    /// Indexes it under the generation whose content it repeats.
+    fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
+        copy_links(system)
     }
 
     /// Parses the list's `status` filter.

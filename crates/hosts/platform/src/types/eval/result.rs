@@ -1,8 +1,11 @@
 //! `eval_result`: how one item of a dataset did in one run. Only eval runs create it.
 
-use crate::definition::{Definition, PlatformType};
+use crate::definition::{Definition, PlatformType, WriteContext};
+use crate::marks::{COPY_OF, copy_links};
 use crate::route::RestRoute;
-use formwork_core_model::{ImmutableRule, Kind, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_store_core::{DomainError, DomainTx, Link};
+use serde_json::Map;
 
 pub(crate) struct EvalResult;
 
@@ -46,6 +49,23 @@ impl PlatformType for EvalResult {
             dependents: &[],
             route: &ROUTE,
         }
+    }
+
+    /// Notes the generation whose answer it repeats.
+    fn prepare_write(
+        &self,
+        _tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
+        if let Some(generation) = context.after.get("generation_id") {
+            context.system.insert(COPY_OF.to_owned(), generation.clone());
+        }
+        Ok(())
+    }
+
+    /// Indexes it under the generation whose content it repeats.
+    fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
+        copy_links(system)
     }
 
     /// Access policies address a result by the resource name (SRN) of its eval.

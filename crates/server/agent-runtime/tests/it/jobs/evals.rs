@@ -101,6 +101,28 @@ async fn a_judge_and_a_tool_score() {
 }
 
 #[tokio::test]
+async fn a_purge_takes_an_answer_out_of_its_eval_result_and_its_deliveries() {
+    let world = World::new().await;
+    world.webhook_at("/hook", &["agents.generation.completed"]).await;
+    world
+        .provider
+        .script([Reply::text("top secret"), Reply::text(r#"{"score": 1, "reasoning": "top secret"}"#)]);
+    let provider = world.ai_provider().await;
+    let judge = json!({ "type": "llm_judge", "prompt": "{{output}}", "pass_threshold": 0.7, "ai_provider_id": provider });
+    let agent = world.agent(json!({ "ai_provider_id": provider })).await;
+    let eval = world.eval(&agent, &["a"], json!([judge])).await;
+    world.run_eval(&eval, json!({ "wait": true })).await;
+    let has_answer = async |path: &str| world.get(path).await.to_string().contains("top secret");
+    assert!(has_answer("/eval-results").await && has_answer("/webhook-deliveries").await);
+
+    let results = world.get("/eval-results").await;
+    let generation = results["data"][0]["generation_id"].as_str().expect("an id");
+    world.send("DELETE", &format!("/generations/{generation}/content"), Json::Null).await.ok();
+    assert!(!has_answer("/eval-results").await && !has_answer("/webhook-deliveries").await);
+    assert_eq!(world.get("/eval-results").await["data"][0]["passed"], true);
+}
+
+#[tokio::test]
 async fn similarity_is_scored_with_the_servers_embedding_model() {
     let plain = World::new().await;
     let url = plain.provider.base_url();
