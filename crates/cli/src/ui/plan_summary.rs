@@ -1,6 +1,5 @@
 //! The first line of a plan, and its last ones, which repeat the counts and name the objects that are at risk.
 
-use super::plan::{ACTIONS, INVOKE, listed_action};
 use super::style::Styles;
 use super::text::{self, fitted};
 use super::{plan_stacks, releases};
@@ -19,6 +18,24 @@ const MAX_RISK_LINES: usize = 16;
 const DETAIL_WIDTH: usize = 60;
 /// The kind of a Kubernetes claim, which is also the end of its type.
 const CLAIM: &str = "PersistentVolumeClaim";
+
+/// The action of a change in a module that runs one of its provider's actions.
+pub(super) const INVOKE: &str = "invoke";
+
+/// Each action with its symbol and its words in the summary.
+pub(super) static ACTIONS: [(ShownAction, &str, &str); 11] = [
+    (ShownAction::Create, "+", "to create"),
+    (ShownAction::Adopt, "«", "to adopt"),
+    (ShownAction::Update, "~", "to update"),
+    (ShownAction::Replace, "±", "to replace"),
+    (ShownAction::Move, ">", "to move"),
+    (ShownAction::Delete, "-", "to delete"),
+    (ShownAction::Forget, "-", "to forget"),
+    (ShownAction::ReplaceCleanup, "-", "to clean up"),
+    (ShownAction::ReplaceRetained, "-", "to let go"),
+    (ShownAction::Read, "<=", "to read"),
+    (ShownAction::NoOp, " ", "unchanged"),
+];
 
 /// The parts of a stack that a plan has compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -476,6 +493,15 @@ fn by_type(objects: &[ObjectAtRisk<'_>], most: usize) -> Vec<String> {
         lines.push(format!("and {others} more of {} other types", types.len() - shown));
     }
     lines
+}
+
+/// The action that a change is listed under. An overwrite needs no symbol, since its properties follow its title.
+pub(super) fn listed_action(change: &Change) -> ShownAction {
+    match &change.effect.shown_action {
+        ShownAction::Overwrite => ShownAction::Adopt,
+        ShownAction::Record => ShownAction::NoOp,
+        action => action.clone(),
+    }
 }
 
 #[cfg(test)]
