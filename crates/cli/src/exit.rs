@@ -32,6 +32,11 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
+    /// The outcome for a command without `--detailed-exitcode`, where a dry run that finds changes is a success.
+    pub(crate) fn changes_as_done(self) -> Self {
+        if self == Self::Changes { Self::Done } else { self }
+    }
+
     /// The exit code. `soat` says that the binary was run under the name of that compatible CLI, where most failures
     /// are 1.
     pub(crate) fn number(self, soat: bool) -> u8 {

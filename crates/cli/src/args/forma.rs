@@ -49,6 +49,14 @@ pub(crate) struct FormaDecisions {
     pub(crate) discard: Vec<String>,
 }
 
+impl FormaDecisions {
+    pub(crate) const NONE: &Self = &Self { adopt: Vec::new(), discard: Vec::new() };
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.adopt.is_empty() && self.discard.is_empty()
+    }
+}
+
 /// For whom the answer is.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FormaOutput {

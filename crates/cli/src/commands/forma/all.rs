@@ -382,13 +382,12 @@ async fn run_round(
     let request = apply_request(session, arguments, &forma);
     let description = forma.description.take();
     drop(forma);
-    let no_decisions = FormaDecisions::default();
     let refresh = RefreshOption::from_arguments(session, arguments)?;
     let subject = flag(arguments.forma.all.from.as_deref());
     let mut work = apply_workflow(session, arguments, source()?, refresh, &subject);
     work.confirm = description.as_ref();
     if !rounds.is_first() {
-        work.options.decisions = &no_decisions;
+        work.options.decisions = FormaDecisions::NONE;
     }
     if arguments.review.is_some() {
         return work.run_source(session, arguments, request, drawn).await;

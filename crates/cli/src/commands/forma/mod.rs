@@ -86,7 +86,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use waiting_charts::ChartRounds;
-use work::{PlanWorkflow, Route};
+use work::PlanWorkflow;
 
 /// Evaluates a forma with the given variables. `command` and `mode` are visible to its code.
 fn load_forma(
@@ -230,7 +230,6 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     unfinished_import::reject(file)?;
     let is_default = file == Path::new(crate::args::DEFAULT_FORMA);
     let subject = if is_default { String::new() } else { format!(" {}", quoted_path(file)) };
-    let no_decisions = FormaDecisions::default();
     let mut report = ApplyReport::default();
     let mut rounds = ChartRounds::default();
     let exit = loop {
@@ -240,7 +239,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         let mut work = apply_workflow(session, arguments, Source::of_file(file)?, refresh, &subject);
         work.confirm = description.as_ref();
         if !rounds.is_first() {
-            work.options.decisions = &no_decisions;
+            work.options.decisions = FormaDecisions::NONE;
         }
         Box::pin(rounds.hold(session, arguments, &work, &mut evaluated)).await?;
         // `drawn` is the source map from which errors quote the code.
@@ -329,34 +328,14 @@ fn apply_workflow<'a>(
     refresh: RefreshOption,
     subject: &str,
 ) -> PlanWorkflow<'a> {
-    PlanWorkflow {
-        verb: "apply",
-        question: "Apply this plan?",
-        route: Route::Commands,
-        shown: plan::Options { source: None, all_properties: arguments.all_properties },
-        simulate: arguments.only_looks(),
-        submits: arguments.submit,
-        plan_out: arguments.plan_out.as_deref(),
-        yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: RequestSource::new(source, Some(&arguments.forma)),
-            take_over: arguments.take_over,
-            refresh,
-            restores: arguments.restores(),
-        },
-        output: &arguments.output,
-        layout: arguments.watch.status_output_layout,
-        confirm: None,
-        again: retry_command(&arguments.forma.var_files, &arguments.forma.property, || {
-            let flags = repeated_flags(session, arguments);
-            format!(
-                "{} apply{subject}{flags}{}",
-                hint::program(),
-                project_flag(arguments.project_id.as_ref())
-            )
-        }),
-    }
+    let mut work =
+        PlanWorkflow::for_apply(arguments, RequestSource::new(source, Some(&arguments.forma)), refresh);
+    work.options.restores = arguments.restores();
+    work.again = retry_command(&arguments.forma.var_files, &arguments.forma.property, || {
+        let flags = repeated_flags(session, arguments);
+        format!("{} apply{subject}{flags}{}", hint::program(), project_flag(arguments.project_id.as_ref()))
+    });
+    work
 }
 
 /// The flags of an apply that a suggested command repeats, each after a space.
@@ -396,26 +375,13 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         plan: Some(text),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
     };
+    let options = RequestOptions::new(&arguments.decisions, RequestSource::default(), arguments.take_over);
     let work = PlanWorkflow {
-        verb: "apply",
-        question: "Apply this plan?",
-        route: Route::Commands,
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.simulate,
-        submits: false,
-        plan_out: None,
         yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: RequestSource::default(),
-            take_over: arguments.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        confirm: None,
-        again: None,
+        ..PlanWorkflow::new("apply", options, &arguments.output)
     };
     // Keep the request, so that `--plan-format` can show a plan that can no longer be applied. Not so with
     // `--detailed-exitcode`, with which a script asks whether it can.
@@ -518,32 +484,17 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         None => Source::of_working_directory()?,
     };
     let work = PlanWorkflow {
-        verb: "destroy",
-        question: "Destroy these resources?",
-        route: Route::Commands,
-        shown: plan::Options::default(),
         simulate: arguments.simulate || arguments.submit || arguments.plan_out.is_some(),
-        submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
-        yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: RequestSource::new(source, Some(input)),
-            take_over: arguments.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &arguments.output,
-        layout: arguments.watch.status_output_layout,
-        confirm: None,
         again,
+        ..PlanWorkflow::for_destroy(arguments, RequestSource::new(source, Some(input)))
     };
     // A caller may be allowed to destroy a stack and not to list it, so a plan that deletes something overrules the check.
     if known.is_err() && work.submit(session, &request, None, &drawn).await?["changes_required"] != true {
         known?;
     }
     let exit = work.run(session, request, drawn).await?;
-    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+    Ok(exit.changes_as_done())
 }
 
 /// Evaluates the forma of a destroy, or all of them. Also returns the words that name it in a command, after a space.

@@ -22,7 +22,12 @@ pub(super) struct RequestOptions<'a> {
     pub(super) restores: bool,
 }
 
-impl RequestOptions<'_> {
+impl<'a> RequestOptions<'a> {
+    /// The options of a command that has no flags for the refresh or for a restore.
+    pub(super) fn new(decisions: &'a FormaDecisions, source: RequestSource<'a>, take_over: bool) -> Self {
+        Self { decisions, source, take_over, refresh: RefreshOption::default(), restores: false }
+    }
+
     /// The query parameters for the options that shape a plan. Each route has its own form for the decisions.
     pub(super) fn query(&self) -> Vec<(&str, &str)> {
         let mut query = self.refresh.query();

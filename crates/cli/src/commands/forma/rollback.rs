@@ -1,20 +1,16 @@
 //! `rollback`: plans and applies a stack's return to an earlier state.
 
-use super::options::{RequestOptions, RequestSource};
-use super::refresh::RefreshOption;
-use super::work::{PlanWorkflow, Route, StateEdit};
-use crate::args::{Layout, Rollback};
+use super::work::{PlanWorkflow, StateEdit};
+use crate::args::Rollback;
 use crate::commands::command_status::{fetch, single_command};
 use crate::commands::environment_stacks::selected_stacks;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::plan;
 use formwork_api::{FormaCommand, FormaCommandKind};
 use formwork_client::forma::request;
 use formwork_client::project::Project;
-use formwork_client::project::id::Source;
 use formwork_core_model::TARGET_STACK;
 use std::sync::Arc;
 
@@ -35,31 +31,10 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
     body.project_id = scope.project_id.clone();
     body.exclude = arguments.exclude.clone();
     body.on_dependents = Some(arguments.on_dependents.into());
-    let work = PlanWorkflow {
-        verb: "rollback",
-        question: "Apply this plan?",
-        route: Route::State(StateEdit::RollBack(body)),
-        shown: plan::Options::default(),
-        simulate: approval.simulate || approval.submit,
-        submits: approval.submit,
-        plan_out: None,
-        yes: approval.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: RequestSource::new(Source::of_working_directory()?, None),
-            take_over: approval.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &scope.output,
-        layout: Layout::Summary,
-        confirm: None,
-        again: None,
-    };
+    let mut work = PlanWorkflow::for_state_edit("rollback", StateEdit::RollBack(body), approval, scope)?;
+    work.options.decisions = &arguments.decisions;
     let request = FormaCommand { force: forces_all, ..request(FormaCommandKind::Apply, None) };
-    let exit = work.run(session, request, Arc::default()).await?;
-    // A dry run that finds changes is a success.
-    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+    Ok(work.run(session, request, Arc::default()).await?.changes_as_done())
 }
 
 /// The only stack of the operation to return to or, if that has several, the only one of them in the selected environment.

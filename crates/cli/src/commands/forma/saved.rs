@@ -1,7 +1,6 @@
 //! Checks or starts a saved plan, without showing it or following its operation.
 
 use super::options::{RequestOptions, RequestSource};
-use super::refresh::RefreshOption;
 use super::template::FormationChange;
 use super::{plan_scope, template_plan};
 use crate::args::FormaDecisions;
@@ -27,13 +26,7 @@ pub(in crate::commands) async fn send(
     let sources = Arc::default();
     if let Some(saved) = template_plan::SavedPlan::parse(&text, Path::new("the plan"))? {
         let change = FormationChange::of_saved(saved);
-        let options = RequestOptions {
-            decisions: &FormaDecisions::default(),
-            source: RequestSource::default(),
-            take_over: false,
-            refresh: RefreshOption::default(),
-            restores: false,
-        };
+        let options = RequestOptions::new(FormaDecisions::NONE, RequestSource::default(), false);
         return Box::pin(change.submit(session, &request, &options, &sources)).await;
     }
     #[cfg(feature = "terraform")]

@@ -2,20 +2,17 @@
 //!
 //! The state is Formwork's record of the resources that it manages. These commands change no live object.
 
-use super::options::{RequestOptions, RequestSource};
-use super::refresh::RefreshOption;
-use super::work::{PlanWorkflow, Route, StateEdit};
+use super::work::{PlanWorkflow, StateEdit};
 use crate::args::{Consumer, State, StateApproval, StateScope};
 use crate::commands::answer::{print_output, send_request};
 use crate::commands::{formation_name, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{json, literal, plan, say, table, value_diff};
+use crate::ui::{json, literal, say, table, value_diff};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommandKind, HttpMethod, StateCommand, StateEntry, StateMove};
 use formwork_client::forma::request;
-use formwork_client::project::id::Source;
 use formwork_core_model::group::is_module_call;
 use formwork_diagnostics::clean;
 use formwork_rules::ObjectAddress;
@@ -195,29 +192,8 @@ async fn edit_state(
     approval: &StateApproval,
     scope: &StateScope,
 ) -> Result<Exit, CommandError> {
-    let work = PlanWorkflow {
-        verb,
-        question,
-        route: Route::State(edit),
-        shown: plan::Options::default(),
-        simulate: approval.simulate || approval.submit,
-        submits: approval.submit,
-        plan_out: None,
-        yes: approval.yes,
-        options: RequestOptions {
-            decisions: &crate::args::FormaDecisions::default(),
-            source: RequestSource::new(Source::of_working_directory()?, None),
-            take_over: approval.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &scope.output,
-        layout: crate::args::Layout::Summary,
-        confirm: None,
-        again: None,
-    };
-    let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
-    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+    let work = PlanWorkflow { question, ..PlanWorkflow::for_state_edit(verb, edit, approval, scope)? };
+    Ok(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?.changes_as_done())
 }
 
 /// The state of a call whose run has failed or was cancelled has only a part of that run's changes.

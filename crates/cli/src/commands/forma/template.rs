@@ -20,7 +20,6 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::ui::hint;
-use crate::ui::plan;
 use crate::ui::text::shell_word;
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{
@@ -131,7 +130,7 @@ pub(super) async fn apply_saved(
         crate::ui::text::lines(&saved.variables),
         project_flag(saved.project_id.as_ref())
     );
-    if !arguments.decisions.adopt.is_empty() || !arguments.decisions.discard.is_empty() {
+    if !arguments.decisions.is_empty() {
         return Err(CommandError::Argument(format!(
             "a template's saved plan cannot take `--adopt` or `--discard`. Add them to `{again}`"
         )));
@@ -158,26 +157,12 @@ async fn run_apply(
         plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Apply, None)
     };
+    let source = source_of(arguments.forma.file.as_deref())?;
+    let refresh = RefreshOption::from_arguments(session, arguments)?.with_forced(arguments);
     let work = PlanWorkflow {
-        verb: "apply",
-        question: "Apply this plan?",
         route: Route::Formation(change),
-        shown: plan::Options { source: None, all_properties: arguments.all_properties },
-        simulate: arguments.only_looks(),
-        submits: arguments.submit,
-        plan_out: arguments.plan_out.as_deref(),
-        yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: source_of(arguments.forma.file.as_deref())?,
-            take_over: arguments.take_over,
-            refresh: RefreshOption::from_arguments(session, arguments)?.with_forced(arguments),
-            restores: false,
-        },
-        output: &arguments.output,
-        layout: arguments.watch.status_output_layout,
-        confirm: None,
         again,
+        ..PlanWorkflow::for_apply(arguments, source, refresh)
     };
     work.run_source(session, arguments, request, sources).await
 }
@@ -193,7 +178,6 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let declared = arguments.forma.file.as_deref().map(DeclaredResources::read).transpose()?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
     let work = PlanWorkflow {
-        verb: "destroy",
         question: "Delete this formation and its resources?",
         route: Route::Formation(FormationChange {
             name: found.name,
@@ -201,27 +185,12 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             forced: Vec::new(),
             action: Action::Delete(found.id, declared.unwrap_or_default()),
         }),
-        shown: plan::Options::default(),
-        simulate: arguments.simulate || arguments.submit,
-        submits: arguments.submit,
-        plan_out: None,
-        yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &arguments.decisions,
-            source: source_of(arguments.forma.file.as_deref())?,
-            take_over: arguments.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &arguments.output,
-        layout: arguments.watch.status_output_layout,
-        confirm: None,
-        again: None,
+        ..PlanWorkflow::for_destroy(arguments, source_of(arguments.forma.file.as_deref())?)
     };
     let attempt =
         async || Box::pin(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default())).await;
     let exit = lock_wait::retry(session, if arguments.yes { OUTDATED } else { NEVER }, attempt).await?;
-    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+    Ok(exit.changes_as_done())
 }
 
 /// The source of a command for a formation. A template needs no `PklProject`, so any `formwork.json` gives it an id.

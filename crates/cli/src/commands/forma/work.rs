@@ -3,11 +3,14 @@
 //! A request is usually sent twice: once to get the plan, and after the confirmation again with that plan's hash. The
 //! server then starts an operation.
 
-use super::options::RequestOptions;
+use super::options::{RequestOptions, RequestSource};
 use super::parked::Parked;
+use super::refresh::RefreshOption;
 use super::template::FormationChange;
 use super::{plan_file, plan_scope, selection, terraform_json};
-use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
+use crate::args::{
+    Consumer, FormaApply, FormaDecisions, FormaDestroy, FormaOutput, Layout, StateApproval, StateScope,
+};
 use crate::commands::answer::{response_body, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::apply_report::{ApplyReport, PlannedStacks};
@@ -27,6 +30,7 @@ use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{declared_values, error, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction, TransportError};
+use formwork_client::project::id::Source;
 
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap};
 use serde_json::Value;
@@ -138,7 +142,75 @@ pub(super) struct PlanWorkflow<'a> {
     pub(super) again: Option<String>,
 }
 
-impl PlanWorkflow<'_> {
+impl<'a> PlanWorkflow<'a> {
+    /// A workflow that sends its request to `/commands`, and asks before it runs the plan.
+    pub(super) fn new(verb: &'static str, options: RequestOptions<'a>, output: &'a FormaOutput) -> Self {
+        Self {
+            verb,
+            question: "Apply this plan?",
+            simulate: false,
+            submits: false,
+            plan_out: None,
+            yes: false,
+            route: Route::Commands,
+            shown: plan::Options::default(),
+            options,
+            output,
+            layout: Layout::Summary,
+            confirm: None,
+            again: None,
+        }
+    }
+
+    /// The workflow that the flags of `apply` ask for.
+    pub(super) fn for_apply(
+        arguments: &'a FormaApply,
+        source: RequestSource<'a>,
+        refresh: RefreshOption,
+    ) -> Self {
+        let options = RequestOptions::new(&arguments.decisions, source, arguments.take_over);
+        Self {
+            shown: plan::Options { source: None, all_properties: arguments.all_properties },
+            simulate: arguments.only_looks(),
+            submits: arguments.submit,
+            plan_out: arguments.plan_out.as_deref(),
+            yes: arguments.yes,
+            layout: arguments.watch.status_output_layout,
+            ..Self::new("apply", RequestOptions { refresh, ..options }, &arguments.output)
+        }
+    }
+
+    /// The workflow that the flags of `destroy` ask for, except for `--plan-out`.
+    pub(super) fn for_destroy(arguments: &'a FormaDestroy, source: RequestSource<'a>) -> Self {
+        let options = RequestOptions::new(&arguments.decisions, source, arguments.take_over);
+        Self {
+            question: "Destroy these resources?",
+            simulate: arguments.simulate || arguments.submit,
+            submits: arguments.submit,
+            yes: arguments.yes,
+            layout: arguments.watch.status_output_layout,
+            ..Self::new("destroy", options, &arguments.output)
+        }
+    }
+
+    /// The workflow for a change that is planned from the state alone. Its source is the working directory.
+    pub(super) fn for_state_edit(
+        verb: &'static str,
+        edit: StateEdit,
+        approval: &StateApproval,
+        scope: &'a StateScope,
+    ) -> Result<Self, CommandError> {
+        let source = RequestSource::new(Source::of_working_directory()?, None);
+        let options = RequestOptions::new(FormaDecisions::NONE, source, approval.take_over);
+        Ok(Self {
+            route: Route::State(edit),
+            simulate: approval.simulate || approval.submit,
+            submits: approval.submit,
+            yes: approval.yes,
+            ..Self::new(verb, options, &scope.output)
+        })
+    }
+
     /// Plans the request and shows the plan. Then saves it, submits it for review, or confirms and runs it, as the
     /// options say. `sources` has the files that errors quote.
     pub(super) async fn run(
@@ -375,12 +447,10 @@ impl PlanWorkflow<'_> {
     /// Whether this deploys an unchanged template to a formation that requires approval. The server would refuse that
     /// operation, and `--submit` finds nothing to review.
     fn is_needless_guarded_deploy(&self, planned: &FormaResult) -> bool {
-        let decisions = self.options.decisions;
         matches!(&self.route, Route::Formation(change) if change.updated_id().is_some())
             && needs_approval(planned)
             && planned.plan.refusals.is_empty()
-            && decisions.adopt.is_empty()
-            && decisions.discard.is_empty()
+            && self.options.decisions.is_empty()
             && !planned.changes_required
             && !self.options.take_over
             && !takes_target_over(planned)
@@ -498,8 +568,7 @@ impl PlanWorkflow<'_> {
         };
         // A rejection carries no plan, so fetch one to show the drift or the dependents. Only an invalid request cannot
         // be planned at all.
-        let has_decisions =
-            !self.options.decisions.adopt.is_empty() || !self.options.decisions.discard.is_empty();
+        let has_decisions = !self.options.decisions.is_empty();
         if refusal.code != ErrorCode::ValidationFailed.as_str() || has_decisions {
             self.show(request, &decode(&self.submit(session, request, parked, sources).await?)?, sources)?;
         }

@@ -166,7 +166,7 @@ forma {{
                     "The import is not complete. To complete it, run `{} {VERB}` again.",
                     hint::program()
                 ));
-                return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
+                return adopted.map(Exit::changes_as_done);
             }
         }
         unfinished_import::end(&self.main)?;

@@ -23,10 +23,9 @@ mod targets;
 mod translation;
 
 use super::options::{RequestOptions, RequestSource};
-use super::refresh::RefreshOption;
-use super::work::{PlanWorkflow, Route};
+use super::work::PlanWorkflow;
 use super::{extract, load_forma, lookups, project_flag, quoted_path, unfinished_import};
-use crate::args::{FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
+use crate::args::{FormaDecisions, FormaOutput, Global, ImportTerraform, VarFiles};
 use crate::commands::answer::send_request;
 use crate::commands::project;
 use crate::error::{CommandError, ModuleError};
@@ -34,7 +33,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::prompt::is_attended;
-use crate::ui::{plan, say, text};
+use crate::ui::{say, text};
 use environment::ImportEnvironment;
 use formwork_api::view::decode;
 use formwork_api::{
@@ -185,7 +184,7 @@ impl Import<'_> {
                 "The import is not complete. To complete it, run `{} {VERB}` again.",
                 hint::program()
             ));
-            return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
+            return adopted.map(Exit::changes_as_done);
         }
         // From here on, the forma may be applied like any other.
         unfinished_import::end(&self.main)?;
@@ -349,27 +348,13 @@ fn workflow(
     main: &Path,
     simulate: bool,
 ) -> Result<PlanWorkflow<'static>, CommandError> {
-    static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
     static OUTPUT: FormaOutput = FormaOutput::TEXT;
+    let source = RequestSource::new(Source::of_file(main)?, None);
+    let options = RequestOptions::new(FormaDecisions::NONE, source, arguments.take_over);
     Ok(PlanWorkflow {
-        submits: false,
-        verb: VERB,
         question: "Adopt these objects?",
-        route: Route::Commands,
-        shown: plan::Options::default(),
         simulate,
-        plan_out: None,
         yes: arguments.yes,
-        options: RequestOptions {
-            decisions: &DECISIONS,
-            source: RequestSource::new(Source::of_file(main)?, None),
-            take_over: arguments.take_over,
-            refresh: RefreshOption::default(),
-            restores: false,
-        },
-        output: &OUTPUT,
-        layout: Layout::Summary,
-        confirm: None,
-        again: None,
+        ..PlanWorkflow::new(VERB, options, &OUTPUT)
     })
 }
