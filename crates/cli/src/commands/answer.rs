@@ -6,8 +6,9 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::machine::print;
 use formwork_api::view::decode;
-use formwork_api::{ClientError, HttpMethod};
+use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_core_model::{SourceFile, SourceMap};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -22,6 +23,52 @@ pub(super) async fn send_request(
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
     response_body(client.request(method, path, query, body).await, sources)
+}
+
+/// Sends a GET request like [`send_request`], with no source to quote.
+pub(super) async fn get(
+    session: &Session,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Value, CommandError> {
+    send_request(session, HttpMethod::Get, path, query, None, &Arc::default()).await
+}
+
+/// Like [`get`], but decodes the response.
+pub(super) async fn get_as<T: DeserializeOwned>(
+    session: &Session,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<T, CommandError> {
+    Ok(decode(&get(session, path, query).await?)?)
+}
+
+/// Sends a POST request like [`send_request`], with no source to quote.
+pub(super) async fn post(session: &Session, path: &str, body: &Value) -> Result<Value, CommandError> {
+    send_request(session, HttpMethod::Post, path, &[], Some(body), &Arc::default()).await
+}
+
+/// Sends a GET request with the client's own timeout. Unlike [`get`], it leaves a refusal as the client's error.
+pub(super) async fn read_json(
+    client: &Client,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Value, ClientError> {
+    Ok(client.request(HttpMethod::Get, path, query, None).await?.body.unwrap_or_default())
+}
+
+/// Like [`read_json`], but decodes the response.
+pub(super) async fn read_as<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<T, CommandError> {
+    Ok(decode(&read_json(client, path, query).await?)?)
+}
+
+/// The query that names the tenant, if there is one.
+pub(super) fn project_query(project_id: Option<&str>) -> Vec<(&'static str, &str)> {
+    Vec::from_iter(project_id.map(|id| ("project_id", id)))
 }
 
 /// Returns the body of a response. Errors are shown with excerpts from `sources`.
@@ -47,7 +94,7 @@ pub(super) fn query_source(query: &str) -> Arc<SourceMap> {
 
 /// Like [`print_output`], but decodes the response for human output. Machine output is the unchanged response,
 /// including members that this version does not know.
-pub(super) fn print_decoded<T: serde::de::DeserializeOwned>(
+pub(super) fn print_decoded<T: DeserializeOwned>(
     output: &FormaOutput,
     response: &Value,
     print_human: impl FnOnce(T) -> std::io::Result<()>,

@@ -4,16 +4,14 @@
 //! succeeded, so nothing is said about outputs that cannot be read.
 
 use super::output::unavailable;
-use crate::commands::answer::send_request;
+use crate::commands::answer::{get_as, project_query};
 use crate::session::Session;
 use crate::ui::{self, say};
-use formwork_api::view::{FormaResult, FormationOutputs, decode};
-use formwork_api::{Client, FormaCommand, HttpMethod, StackOutputs};
+use formwork_api::view::{FormaResult, FormationOutputs};
+use formwork_api::{Client, FormaCommand, StackOutputs};
 use formwork_diagnostics::clean;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The stacks whose outputs follow the apply of a request: those that its forma names, or else those of its plan.
 pub(super) fn stacks_of(request: &FormaCommand, planned: &FormaResult) -> BTreeSet<String> {
@@ -55,14 +53,14 @@ pub(super) async fn of_stacks(
 
 /// Reads the outputs of all stacks that the caller may list.
 pub(super) async fn of_all(session: &Session, project: Option<&str>) -> Vec<StackOutputs> {
-    let query = Vec::from_iter(project.map(|id| ("project_id", id)));
-    get(session, "/outputs", &query).await.unwrap_or_default()
+    let query = project_query(project);
+    get_as(session, "/outputs", &query).await.unwrap_or_default()
 }
 
 /// Reads the outputs of the formation with this id.
 pub(super) async fn of_formation(session: &Session, id: &str) -> Vec<StackOutputs> {
     let formation: Option<FormationOutputs> =
-        get(session, &format!("/formations/{}", Client::segment(id)), &[]).await;
+        get_as(session, &format!("/formations/{}", Client::segment(id)), &[]).await.ok();
     formation.into_iter().map(super::output::of_formation).collect()
 }
 
@@ -76,10 +74,4 @@ pub(super) fn print(stacks: &[StackOutputs], is_machine: bool) {
             say(format_args!("warning: {} (stack `{}`)", unavailable(name), clean(&stack.stack)));
         }
     }
-}
-
-/// Sends a GET request and decodes the response; `None` after any failure.
-async fn get<T: DeserializeOwned>(session: &Session, path: &str, query: &[(&str, &str)]) -> Option<T> {
-    let answer = send_request(session, HttpMethod::Get, path, query, None, &Arc::default()).await;
-    decode(&answer.ok()?).ok()
 }

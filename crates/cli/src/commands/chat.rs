@@ -1,5 +1,6 @@
 //! `chat`: a conversation with a deployed AI agent. Answers go to stdout; prompts and tool calls go to stderr.
 
+use super::answer::read_json;
 use super::routed::next_frame;
 use crate::args::Chat;
 use crate::error::CommandError;
@@ -7,7 +8,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui;
 use crate::ui::chat::Transcript;
-use formwork_api::{Client, HttpMethod};
+use formwork_api::Client;
 use formwork_client::error::FileError;
 use serde_json::{Value, json};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
@@ -73,7 +74,7 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
         let offset = seen.to_string();
         let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
         query.extend(arguments.project_id.as_deref().map(|id| ("project_id", id)));
-        let page = client.request(HttpMethod::Get, "/agents", &query, None).await?.body.unwrap_or_default();
+        let page = read_json(client, "/agents", &query).await?;
         let agents = page["data"].as_array().map_or(&[][..], Vec::as_slice);
         let named = agents.iter().filter(|agent| agent["name"] == name || agent["id"] == name);
         found.extend(named.filter_map(|agent| agent["id"].as_str().map(str::to_owned)));

@@ -1,6 +1,6 @@
 //! `command status`, `command list`, `status command` and `cancel`.
 
-use super::answer::{exit_code, print_output, query_source, send_request};
+use super::answer::{exit_code, get, print_output, query_source, send_request};
 use super::command_status::{decode_for_display, fetch, single_command};
 use super::deploy::follow;
 use crate::args::{Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
@@ -13,7 +13,6 @@ use formwork_api::view::decode;
 use formwork_api::{CancelCommands, CanceledCommands, CommandStatuses, HttpMethod};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
-use std::sync::Arc;
 
 pub(crate) async fn run(session: &Session, command: &Commands) -> Result<Exit, CommandError> {
     match command {
@@ -52,9 +51,7 @@ pub(super) async fn print_detailed(session: &Session, id: &str) -> Result<(), Co
 async fn last_command_id(session: &Session, project: Option<&str>) -> Result<String, CommandError> {
     let mut parameters = vec![("query", "client:me"), ("max_results", "1")];
     parameters.extend(project.map(|project| ("project_id", project)));
-    let found =
-        send_request(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default())
-            .await?;
+    let found = get(session, "/commands/status", &parameters).await?;
     let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|command| command.command_id);
     id.ok_or_else(|| CommandError::Unavailable("you have not run any command yet".to_owned()))
 }
@@ -105,8 +102,7 @@ pub(super) async fn fetch_details(
     for (at, command) in decode::<CommandStatuses>(found)?.commands.iter().enumerate() {
         let mut query = vec![("id", command.command_id.as_str())];
         query.extend(stack.map(|stack| ("stack", stack)));
-        let mut one =
-            send_request(session, HttpMethod::Get, "/commands/status", &query, None, &Arc::default()).await?;
+        let mut one = get(session, "/commands/status", &query).await?;
         found["Commands"][at] = one["Commands"][0].take();
     }
     Ok(())

@@ -1,12 +1,11 @@
 //! Fetches and decodes the status of a command.
 
-use super::answer::send_request;
+use super::answer::get;
 use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
-use formwork_api::{Client, CommandDetails, CommandStatus, CommandStatuses, HttpMethod, TransportError};
+use formwork_api::{Client, CommandDetails, CommandStatus, CommandStatuses, TransportError};
 use serde_json::Value;
-use std::sync::Arc;
 
 /// The record of outcomes of a command that has ended.
 pub(super) struct Outcomes {
@@ -29,7 +28,7 @@ impl Outcomes {
 /// Fetches a command with the state of each resource. The response is a one-element list.
 pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     let path = format!("/commands/{}/status", Client::segment(id));
-    send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
+    get(session, &path, &[]).await
 }
 
 /// Decodes commands for human output. Each is shown under its own name, such as `rollback`, and an emergency is marked.

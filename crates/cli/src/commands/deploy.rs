@@ -1,6 +1,6 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
-use super::answer::exit_code;
+use super::answer::{exit_code, read_json};
 use super::command_status::Outcomes;
 use super::formation::{force_query, path, take_over_query};
 use super::request::{Body, json_flag, required_template, template};
@@ -141,7 +141,7 @@ async fn follow_deploy(
         return Ok(Exit::Interrupted);
     };
     let path = format!("/formations/{}", Client::segment(&formation));
-    let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
+    let payload = read_json(session.client(), &path, &[]).await?;
     json::print(&payload)?;
     if outcomes.is_success() {
         return Ok(Exit::Done);
@@ -285,7 +285,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
         return Ok(Exit::Interrupted);
     };
     let path = format!("/operations/{}", Client::segment(operation.get()));
-    let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
+    let payload = read_json(session.client(), &path, &[]).await?;
     json::print(&payload)?;
     Ok(if outcomes.is_success() { Exit::Done } else { Exit::Failed })
 }

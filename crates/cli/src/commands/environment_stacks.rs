@@ -1,5 +1,6 @@
 //! Limits a command to the stacks of the selected environment (such as `dev` or `prod`). The server does the filtering.
 
+use super::answer::project_query;
 use crate::args::{Command, Commands, Export, Inventory, Review, State, Static, Status};
 use crate::context::context;
 use crate::error::CommandError;
@@ -159,7 +160,7 @@ fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
 
 /// Fetches a list, which is empty if the request fails. The command's own request then reports the failure.
 async fn list<T: DeserializeOwned>(client: &Client, path: &str, project_id: Option<&str>) -> Vec<T> {
-    let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
+    let query = project_query(project_id);
     let answer = client.request(HttpMethod::Get, path, &query, None).await;
     answer.ok().and_then(|answer| decode(&answer.body?).ok()).unwrap_or_default()
 }

@@ -1,5 +1,6 @@
 //! File uploads and downloads, price lists and orchestration validation: one request each.
 
+use super::answer::read_as;
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, json_flag};
 use crate::args::{
@@ -10,7 +11,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use formwork_api::view::{FileDownload, decode};
+use formwork_api::view::FileDownload;
 use formwork_api::{Client, HttpMethod};
 use formwork_client::files::read;
 use formwork_platform::MOST_FILE_BYTES;
@@ -61,8 +62,7 @@ pub(crate) fn base64_path(file: &FileId) -> String {
 /// Downloads to a file and prints its details, or writes only the content to standard output.
 pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Result<Exit, CommandError> {
     let path = base64_path(&arguments.file);
-    let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?;
-    let file: FileDownload = decode(&answer.body.unwrap_or_default())?;
+    let file: FileDownload = read_as(session.client(), &path, &[]).await?;
     let Ok(bytes) = BASE64_STANDARD.decode(&file.content) else {
         return Err(CommandError::Argument("the server's response has no file content".to_owned()));
     };

@@ -1,11 +1,11 @@
 //! Finds formations by name, so that a name works wherever an id does.
 
+use super::answer::read_as;
 use crate::args::Static;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::hint;
-use formwork_api::view::decode;
-use formwork_api::{HttpMethod, Page};
+use formwork_api::Page;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -31,8 +31,7 @@ pub(super) async fn find(
     project: Option<&str>,
 ) -> Result<Option<StoredFormation>, CommandError> {
     let query: Vec<_> = [("name", name)].into_iter().chain(project.map(|id| ("project_id", id))).collect();
-    let answer = session.client().request(HttpMethod::Get, "/formations", &query, None).await?;
-    let page: Page<StoredFormation> = decode(&answer.body.unwrap_or_default())?;
+    let page: Page<StoredFormation> = read_as(session.client(), "/formations", &query).await?;
     Ok(page.data.into_iter().find(|found| found.name == name))
 }
 

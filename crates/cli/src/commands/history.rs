@@ -2,7 +2,7 @@
 //!
 //! Both show an operation's provenance, which the command that starts the operation reports.
 
-use super::answer::{exit_code, print_decoded, print_output, send_request};
+use super::answer::{exit_code, get, print_decoded, print_output};
 use super::command::{fetch_details, search};
 use super::command_status::{decode_for_display, fetch, single_command};
 use super::deploy::follow;
@@ -12,11 +12,10 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{command as shown, history as ui, json, notice, plan};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{Client, CommandDetails, HttpMethod, Provenance};
+use formwork_api::{Client, CommandDetails, Provenance};
 use formwork_core_model::ErrorCode;
 use serde_json::Value;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 /// Makes the session send provenance with its requests, if the command starts an operation or saves a plan.
 pub(super) fn report_source(session: &mut Session, global: &Global, command: &Command) {
@@ -97,7 +96,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
     }
     let mut found = fetch(session, id).await?;
     let path = format!("/commands/{}/plan", Client::segment(id));
-    let answer = match send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await {
+    let answer = match get(session, &path, &[]).await {
         Err(CommandError::Refused { error, .. }) if error.body.code == ErrorCode::Forbidden.as_str() => {
             notice::warn("the plan is not shown: that needs the permission to plan all of its stacks");
             None
@@ -134,7 +133,7 @@ pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, 
         query.push(("live", "true"));
     }
     query.extend(scope.project_id.as_deref().map(|id| ("project_id", id)));
-    let found = send_request(session, HttpMethod::Get, "/blame", &query, None, &Arc::default()).await;
+    let found = get(session, "/blame", &query).await;
     if found.is_err()
         && let Some(stack) = stack
     {

@@ -1,26 +1,24 @@
 //! `output`: prints the outputs of a stack or a formation, which are the named values that it publishes.
 
 use crate::args::ShowOutput;
-use crate::commands::answer::{print_output, send_request};
+use crate::commands::answer::{get, get_as, print_output, project_query};
 use crate::commands::environment_stacks;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, notice, outputs, say, text};
 use formwork_api::view::{FormationOutputs, decode};
-use formwork_api::{HttpMethod, Page, StackOutputs};
+use formwork_api::{Page, StackOutputs};
 use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::io::IsTerminal as _;
-use std::sync::Arc;
 
 const PERMISSION: &str = "reading a stack's outputs needs the permission `stacks:ListStacks`";
 
 pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<Exit, CommandError> {
-    let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
-    let stacks = send_request(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
-    let mut stacks: Vec<StackOutputs> = decode(&stacks)?;
+    let project = project_query(arguments.scope.project_id.as_deref());
+    let mut stacks: Vec<StackOutputs> = get_as(session, "/outputs", &project).await?;
     let current_project =
         if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
     // Inside a project, other projects' stacks are considered only with `--stack`.
@@ -94,8 +92,7 @@ async fn reveal(
     for name in std::mem::take(&mut stack.secret).iter().filter(|name| only.is_none_or(|only| only == *name))
     {
         let query = [project, &[("stack", stack.stack.as_str()), ("name", name)]].concat();
-        let answer =
-            send_request(session, HttpMethod::Get, "/outputs/secret", &query, None, &Arc::default()).await?;
+        let answer = get(session, "/outputs/secret", &query).await?;
         stack.outputs.extend(decode::<StackOutputs>(&answer)?.outputs);
     }
     Ok(())
@@ -190,9 +187,7 @@ async fn formations(session: &Session, project: Option<&str>) -> Result<Vec<Stac
         let offset = all.len().to_string();
         let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
         query.extend(project.as_deref().map(|id| ("project_id", id)));
-        let page = match send_request(session, HttpMethod::Get, "/formations", &query, None, &Arc::default())
-            .await
-        {
+        let page = match get(session, "/formations", &query).await {
             // The caller may have permission to list stacks but not formations.
             Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
             page => page?,

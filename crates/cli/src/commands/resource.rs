@@ -1,5 +1,6 @@
 //! The generated commands that create, list, get, update and delete objects of the built-in platform types.
 
+use super::answer::read_json;
 use super::basics::show;
 use crate::args::{ResourceAction, ResourceCall, asks_for_whole_history, called_as_soat};
 use crate::error::CommandError;
@@ -69,8 +70,7 @@ async fn messages_as_documents(
     path: &str,
     query: &[(&str, &str)],
 ) -> Result<Exit, CommandError> {
-    let mut page =
-        session.client().request(HttpMethod::Get, path, query, None).await?.body.unwrap_or_default();
+    let mut page = read_json(session.client(), path, query).await?;
     for message in page.get_mut("data").and_then(Value::as_array_mut).into_iter().flatten() {
         let id = ["document_id", "copied_from", "id"]
             .iter()

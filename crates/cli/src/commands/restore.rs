@@ -1,13 +1,13 @@
 //! Follows the restore of an apply that has failed, and shows its report.
 
+use super::answer::read_as;
 use super::command_status::Outcomes;
 use super::deploy;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, Stopping};
 use crate::ui::{self, hint, say};
-use formwork_api::view::decode;
-use formwork_api::{Client, HttpMethod, OperationDetails, RestoreReport};
+use formwork_api::{Client, OperationDetails, RestoreReport};
 use formwork_client::session::Involvement;
 use formwork_core_model::restore::restore_id;
 use formwork_rules::Backoff;
@@ -76,7 +76,5 @@ async fn started(session: &Session, apply: &str) -> Result<RestoreReport, Comman
 /// Fetches the report on the restore of the operation `apply`; `None` if it has no restore.
 async fn report_of(session: &Session, apply: &str) -> Result<Option<RestoreReport>, CommandError> {
     let path = format!("/operations/{}", Client::segment(apply));
-    let operation =
-        session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
-    Ok(decode::<OperationDetails>(&operation)?.restore)
+    Ok(read_as::<OperationDetails>(session.client(), &path, &[]).await?.restore)
 }

@@ -2,7 +2,7 @@
 //!
 //! A requirement makes a stack's changes need a review.
 
-use super::answer::{print_decoded, print_output, send_request};
+use super::answer::{get, get_as, post, print_decoded, print_output, project_query, send_request};
 use super::applied_outputs;
 use super::apply_report::{ApplyReport, PlannedStacks, shortfall};
 use super::deploy::{follow_to_end, unknown_outcomes};
@@ -29,7 +29,8 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
     match command {
         args::Review::List { status, stack, source, page, scope } => {
             let paging = super::basics::page_query(page);
-            let mut query = [super::basics::borrowed(&paging), project_query(scope)].concat();
+            let mut query =
+                [super::basics::borrowed(&paging), project_query(scope.project_id.as_deref())].concat();
             query.extend(status.as_deref().map(|status| ("status", status)));
             query.extend(stack.as_deref().map(|stack| ("stack", stack)));
             query.extend(source.as_deref().map(|source| (SOURCE, source)));
@@ -62,7 +63,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             return Box::pin(apply(session, review, decisions)).await;
         }
         args::Review::Require { stack: None, scope, .. } => {
-            let found = get(session, REQUIREMENTS, &project_query(scope)).await?;
+            let found = get(session, REQUIREMENTS, &project_query(scope.project_id.as_deref())).await?;
             let row = |required: ApprovalRequirement| {
                 let approvers = approvers_in_words(&required);
                 let mut covers = required.covers.unwrap_or_else(|| "place".to_owned());
@@ -129,7 +130,8 @@ async fn stored_requirement(
     scope: &StateScope,
     stack: &str,
 ) -> Result<Option<ApprovalRequirement>, CommandError> {
-    let all: Vec<ApprovalRequirement> = decode(&get(session, REQUIREMENTS, &project_query(scope)).await?)?;
+    let all: Vec<ApprovalRequirement> =
+        get_as(session, REQUIREMENTS, &project_query(scope.project_id.as_deref())).await?;
     Ok(all.into_iter().find(|required| required.stack == stack))
 }
 
@@ -177,9 +179,9 @@ async fn report_restricted(
     scope: &StateScope,
     stack: &str,
 ) -> Result<Vec<String>, CommandError> {
-    let mut query: Vec<(&str, &str)> = project_query(scope);
+    let mut query: Vec<(&str, &str)> = project_query(scope.project_id.as_deref());
     query.push(("stack", stack));
-    let mut found: Vec<ApprovalRequirement> = decode(&get(session, REQUIREMENTS, &query).await?)?;
+    let mut found: Vec<ApprovalRequirement> = get_as(session, REQUIREMENTS, &query).await?;
     let required = found.pop().unwrap_or_default();
     let names = required.restricts.unwrap_or_default();
     let mut listed: Vec<String> = names.iter().map(|name| format!("`{}`", lines(name))).collect();
@@ -200,17 +202,9 @@ fn approvers_in_words(required: &ApprovalRequirement) -> String {
     if required.allow_self { people } else { format!("{people} other than the submitter") }
 }
 
-fn project_query(scope: &StateScope) -> Vec<(&'static str, &str)> {
-    Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
-}
-
 /// The API path of a review, followed by `rest`.
 fn path(review: &ReviewId, rest: &str) -> String {
     format!("/reviews/{}{rest}", Client::segment(&review.id))
-}
-
-async fn get(session: &Session, path: &str, query: &[(&str, &str)]) -> Result<Value, CommandError> {
-    send_request(session, HttpMethod::Get, path, query, None, &Arc::default()).await
 }
 
 /// Submits a change. Returns the review, with its link if there is one.
@@ -351,7 +345,7 @@ async fn fetch_and_check_environment(
     if context().environment().is_none() {
         return Ok(());
     }
-    check_environment(&decode(&get(session, &path(id, ""), &[]).await?)?, verb)
+    check_environment(&get_as(session, &path(id, ""), &[]).await?, verb)
 }
 
 /// `review apply --dry-run`. It exits as the apply would.
@@ -438,13 +432,13 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
     fetch_and_check_environment(session, &verdict.review, verb).await?;
     let path = path(&verdict.review, &format!("/{verb}"));
     let body = json!({ "comment": verdict.comment });
-    let response = send_request(session, HttpMethod::Post, &path, &[], Some(&body), &Arc::default()).await?;
+    let response = post(session, &path, &body).await?;
     print_decoded(&verdict.review.output, &response, |review| json::print_text(&shown::heading(&review)))
 }
 
 /// `review apply`: starts an approved review's plan, waiting for its locks, and follows the operation.
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
-    let review: Review = decode(&get(session, &path(id, ""), &[]).await?)?;
+    let review: Review = get_as(session, &path(id, ""), &[]).await?;
     check_environment(&review, "apply")?;
     if let Some(exit) = resume(session, id).await? {
         return Ok(exit);

@@ -1,5 +1,6 @@
 //! Lists, shows and compares a formation's revisions: the versions of its template that were deployed.
 
+use super::answer::read_as;
 use super::basics::{borrowed, page_query, show, show_at};
 use super::formation::path;
 use crate::args::{DiffFormationRevisions, FormationEvents, FormationId, FormationRevision};
@@ -9,7 +10,6 @@ use crate::session::Session;
 use crate::ui::diff::DIFF_TIMEOUT;
 use crate::ui::json;
 use formwork_api::HttpMethod;
-use formwork_api::view::decode;
 use serde_json::Value;
 use similar::TextDiff;
 
@@ -37,8 +37,8 @@ pub(crate) async fn diff(
 /// Fetches the template of one revision, with its credentials masked.
 async fn template(session: &Session, formation: &FormationId, number: u64) -> Result<Value, CommandError> {
     let path = revision(formation, number);
-    let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
-    Ok(decode::<formwork_api::FormationRevision>(&answer)?.template.unwrap_or_default())
+    let found: formwork_api::FormationRevision = read_as(session.client(), &path, &[]).await?;
+    Ok(found.template.unwrap_or_default())
 }
 
 /// The API path of a revision.

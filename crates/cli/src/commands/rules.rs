@@ -2,7 +2,7 @@
 //!
 //! A *rule* is a Pkl file that checks a plan, and may stop it or warn.
 
-use super::answer::{print_output, send_request};
+use super::answer::{get_as, post, print_output, project_query, send_request};
 use crate::args::{Command, Review, Rules, State, StateScope, Static};
 use crate::context::context;
 use crate::error::CommandError;
@@ -14,7 +14,7 @@ use formwork_api::view::decode;
 use formwork_api::{Client, HttpMethod, Rule, RuleTest};
 use formwork_client::project::rules as project_rules;
 use formwork_diagnostics::clean;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -86,8 +86,8 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
         }
         Rules::Remove { name, .. } => {
             let path = format!("/rules/{}", Client::segment(name));
-            send_request(session, HttpMethod::Delete, &path, &project_query(scope), None, &Arc::default())
-                .await?;
+            let query = project_query(scope.project_id.as_deref());
+            send_request(session, HttpMethod::Delete, &path, &query, None, &Arc::default()).await?;
             let text = format!("Removed the rule {}\n", clean(name));
             print_output(&scope.output, &json!({ "name": name }), || json::print_text(&text))?;
         }
@@ -198,16 +198,5 @@ fn report(test: &RuleTest) -> String {
 
 /// Fetches the rules that the server stores.
 async fn stored(session: &Session, scope: &StateScope) -> Result<Vec<Rule>, CommandError> {
-    Ok(decode(
-        &send_request(session, HttpMethod::Get, "/rules", &project_query(scope), None, &Arc::default())
-            .await?,
-    )?)
-}
-
-async fn post(session: &Session, path: &str, body: &Value) -> Result<Value, CommandError> {
-    send_request(session, HttpMethod::Post, path, &[], Some(body), &Arc::default()).await
-}
-
-fn project_query(scope: &StateScope) -> Vec<(&'static str, &str)> {
-    Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
+    get_as(session, "/rules", &project_query(scope.project_id.as_deref())).await
 }

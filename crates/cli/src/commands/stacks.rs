@@ -2,13 +2,13 @@
 //!
 //! A *stack* is a group of resources that a forma declares.
 
+use super::answer::read_as;
 use super::formation_name::{self, StoredFormation};
 use crate::args::{Commands, Drift, FormaDestroy, Inventory, Static};
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::{hint, say};
-use formwork_api::view::decode;
-use formwork_api::{FormaStack, FormaTarget, HttpMethod, Page};
+use formwork_api::{FormaStack, FormaTarget, Page};
 use formwork_client::project::Project;
 use formwork_core_model::{OperationKind, Suggest};
 use formwork_diagnostics::clean;
@@ -26,8 +26,8 @@ async fn list_if_permitted<T: DeserializeOwned>(
 ) -> Result<Option<T>, CommandError> {
     let query: Vec<_> =
         project.map(|id| ("project_id", id)).into_iter().chain(more.iter().copied()).collect();
-    match session.client().request(HttpMethod::Get, path, &query, None).await.map_err(CommandError::from) {
-        Ok(answer) => Ok(Some(decode(&answer.body.unwrap_or_default())?)),
+    match read_as(session.client(), path, &query).await {
+        Ok(answer) => Ok(Some(answer)),
         Err(CommandError::Api { error, .. }) if error.status == 403 => Ok(None),
         Err(error) => Err(error),
     }

@@ -12,7 +12,7 @@ mod source;
 pub(super) use offer::offer_to_absorb;
 
 use crate::args::Drift;
-use crate::commands::answer::print_output;
+use crate::commands::answer::{print_output, project_query, read_json};
 use crate::commands::known_project;
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
@@ -20,7 +20,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{drift, json, notice};
 use formwork_api::view::{DriftReport, decode};
-use formwork_api::{Client, ClientError, HttpMethod, SourcePlace};
+use formwork_api::{Client, ClientError, SourcePlace};
 use formwork_core_model::SourceRange;
 use serde_json::Value;
 use source::Source;
@@ -143,9 +143,9 @@ fn stack_path(stack: &str) -> String {
 
 /// Requests a report, however long its reads take.
 async fn fetch(session: &Session, arguments: &Drift, path: &str) -> Result<Value, ClientError> {
-    let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+    let query = project_query(arguments.project_id.as_deref());
     let client = session.client().clone().with_timeout(None);
-    Ok(client.request(HttpMethod::Get, path, &query, None).await?.body.unwrap_or_default())
+    read_json(&client, path, &query).await
 }
 
 /// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report, and

@@ -2,14 +2,14 @@
 //! them too.
 
 use crate::args::Drift;
+use crate::commands::answer::{project_query, read_as};
 use crate::commands::formation_name::StoredFormation;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::say;
 use formwork_absorb::Obstacle;
-use formwork_api::view::decode;
-use formwork_api::{Client, FormationRevision, HttpMethod, Page, StackOutputs, StateEntry};
+use formwork_api::{Client, FormationRevision, Page, StackOutputs, StateEntry};
 use formwork_client::forma::{AppliedStack, Neighbours};
 use formwork_client::project::Project;
 use formwork_core_model::{SourceFile, mask, same};
@@ -55,7 +55,7 @@ impl Sharing {
 
 /// The stacks of the project that the caller may list.
 pub(super) async fn stacks(session: &Session, arguments: &Drift) -> Result<Vec<AppliedStack>, CommandError> {
-    let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+    let query = project_query(arguments.project_id.as_deref());
     let stacks: Vec<StackOutputs> = get(session, "/outputs", &query).await?.unwrap_or_default();
     let entries: Vec<StateEntry> = get(session, "/state", &query).await?.unwrap_or_default();
     Ok(AppliedStack::from_listings(stacks, &entries))
@@ -130,8 +130,8 @@ async fn get<T: DeserializeOwned>(
 ) -> Result<Option<T>, CommandError> {
     // The source's other users are mostly in other environments.
     let client = session.client().clone().with_environment(&[]);
-    match client.request(HttpMethod::Get, path, query, None).await.map_err(CommandError::from) {
-        Ok(answer) => Ok(Some(decode(&answer.body.unwrap_or_default())?)),
+    match read_as(&client, path, query).await {
+        Ok(answer) => Ok(Some(answer)),
         Err(CommandError::Api { error, .. }) if error.status == 403 => {
             say(format_args!(
                 "warning: cannot tell which other stacks use this source: you may not read `{path}`"

@@ -2,7 +2,7 @@
 
 mod directory;
 
-use super::answer::send_request;
+use super::answer::get;
 use super::stacks::note_unknown;
 use crate::args::{Export, ExportTerraform};
 use crate::error::CommandError;
@@ -10,10 +10,9 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{hint, notice, say, text};
 use directory::Contents;
+use formwork_api::TerraformExport;
 use formwork_api::view::decode;
-use formwork_api::{HttpMethod, TerraformExport};
 use formwork_diagnostics::clean;
-use std::sync::Arc;
 
 pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, CommandError> {
     let Export::Terraform(arguments) = command;
@@ -68,8 +67,7 @@ async fn fetch(session: &Session, arguments: &ExportTerraform) -> Result<Terrafo
     let project = arguments.project_id.as_deref();
     let mut query = vec![("stack", arguments.stack.as_str())];
     query.extend(project.map(|id| ("project_id", id)));
-    let answer =
-        send_request(session, HttpMethod::Get, "/export/terraform", &query, None, &Arc::default()).await;
+    let answer = get(session, "/export/terraform", &query).await;
     if matches!(&answer, Err(CommandError::Refused { error, .. }) if error.status == 404) {
         note_unknown(session, &arguments.stack, project).await;
     }

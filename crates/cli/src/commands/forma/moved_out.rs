@@ -4,7 +4,7 @@
 use super::lookups;
 use super::options::has_given_up;
 use crate::args::FormaDestroy;
-use crate::commands::answer::send_request;
+use crate::commands::answer::{get_as, project_query, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::known_project::stacks_of;
 use crate::context::context;
@@ -36,9 +36,8 @@ pub(super) async fn find(
     {
         return Ok(Vec::new());
     }
-    let query = Vec::from_iter(arguments.project_id.as_deref().map(|id| ("project_id", id)));
-    let state = send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?;
-    let entries: Vec<StateEntry> = decode(&state)?;
+    let query = project_query(arguments.project_id.as_deref());
+    let entries: Vec<StateEntry> = get_as(session, "/state", &query).await?;
     let is_same = |own: &Resource, entry: &StateEntry| {
         *own.stack == *entry.stack
             && own.label.as_str() == entry.label
@@ -46,8 +45,7 @@ pub(super) async fn find(
     };
     // Only the stacks that this forma has last applied can lose a dropped resource.
     let file = given.file.as_deref().map(Source::of_file).transpose()?.and_then(|source| source.file);
-    let applied = send_request(session, HttpMethod::Get, "/outputs", &query, None, &Arc::default()).await?;
-    let mut stacks: Vec<StackOutputs> = decode(&applied)?;
+    let mut stacks: Vec<StackOutputs> = get_as(session, "/outputs", &query).await?;
     stacks
         .retain(|own| forma.part_of(&own.stack).map_or(own.source_file == file, |part| !part.is_unevaluated));
     let is_own = |stack: &str| stacks.iter().any(|own| own.stack == stack);

@@ -4,14 +4,14 @@
 
 use super::work::{PlanWorkflow, StateEdit};
 use crate::args::{Consumer, State, StateApproval, StateScope};
-use crate::commands::answer::{print_output, send_request};
+use crate::commands::answer::{get, print_output};
 use crate::commands::{formation_name, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, say, table, value_diff};
 use formwork_api::view::decode;
-use formwork_api::{FormaCommandKind, HttpMethod, StateCommand, StateEntry, StateMove};
+use formwork_api::{FormaCommandKind, StateCommand, StateEntry, StateMove};
 use formwork_client::forma::request;
 use formwork_core_model::group::is_module_call;
 use formwork_diagnostics::clean;
@@ -177,7 +177,7 @@ async fn fetch<const N: usize>(
     query: [(&str, Option<&str>); N],
 ) -> Result<Vec<(StateEntry, Value)>, CommandError> {
     let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-    match send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
+    match get(session, "/state", &query).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),
     }

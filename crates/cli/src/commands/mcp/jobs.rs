@@ -5,7 +5,7 @@
 
 use super::project;
 use crate::args::{self, Assignment, Command, Mcp, Static};
-use crate::commands::answer::send_request;
+use crate::commands::answer::get;
 use crate::commands::language::Language;
 use crate::commands::{
     command_status, drift, environment_stacks, forma, formation_name, review, rules, stacks, template_values,
@@ -17,7 +17,7 @@ use crate::session::{Session, lock_wait};
 use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_api::view::decode;
-use formwork_api::{Detail, FormaTarget, HttpMethod, StateEntry};
+use formwork_api::{Detail, FormaTarget, StateEntry};
 use formwork_client::settings::cache_directory;
 use formwork_mcp::{Get, INTERRUPTED, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
 use serde_json::{Value, json};
@@ -119,7 +119,7 @@ impl JobContext<'_> {
         {
             query.push(("project_id", id));
         }
-        match send_request(session, HttpMethod::Get, &request.path, &query, None, &Arc::default()).await {
+        match get(session, &request.path, &query).await {
             Err(CommandError::Refused { error, .. }) if request.is_optional && error.status == 403 => {
                 Ok(Value::Null)
             }

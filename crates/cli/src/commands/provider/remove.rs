@@ -2,17 +2,16 @@
 
 use super::{CurrentProject, InstalledProvider, all_installed, is_named};
 use crate::args::{Global, ProviderRemove};
+use crate::commands::answer::read_as;
 use crate::commands::plugin::{note_server_needs_restart, user_directory};
 use crate::commands::project;
 use crate::error::{CommandError, PluginError, ProviderError};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
-use formwork_api::view::decode;
-use formwork_api::{Formation, HttpMethod, Page, ProviderUse, ResourceStatus, Stats};
+use formwork_api::{Formation, Page, ProviderUse, ResourceStatus, Stats};
 use formwork_client::session::Need;
 use formwork_plugin_terraform::naming;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -181,8 +180,7 @@ async fn stacks_by_version(session: &Session, plugin: &str) -> Result<BTreeMap<S
     let mut stacks = BTreeMap::new();
     for project in ids(session, "/projects", &[]).await? {
         let query = [("project_id", project.as_str())];
-        let answer = session.client().request(HttpMethod::Get, "/stats/providers", &query, None).await?;
-        let uses: Vec<ProviderUse> = decode(&answer.body.unwrap_or_default())?;
+        let uses: Vec<ProviderUse> = read_as(session.client(), "/stats/providers", &query).await?;
         for used in uses.into_iter().filter(|used| used.plugin == plugin) {
             *stacks.entry(used.version).or_default() += used.stacks;
         }
@@ -195,11 +193,11 @@ async fn managed_types(session: &Session) -> Result<BTreeMap<String, u64>, Comma
     let mut counts = BTreeMap::new();
     for project in ids(session, "/projects", &[]).await? {
         let query = [("project_id", project.as_str())];
-        for (name, count) in get::<Stats>(session, "/stats", &query).await?.managed_resources {
+        for (name, count) in read_as::<Stats>(session.client(), "/stats", &query).await?.managed_resources {
             *counts.entry(name).or_default() += count;
         }
         for id in ids(session, "/formations", &query).await? {
-            let formation: Formation = get(session, &format!("/formations/{id}"), &[]).await?;
+            let formation: Formation = read_as(session.client(), &format!("/formations/{id}"), &[]).await?;
             for resource in formation.resources.into_iter().flatten() {
                 if resource.status != ResourceStatus::Deleted {
                     *counts.entry(resource.resource_type).or_default() += 1;
@@ -215,19 +213,11 @@ async fn ids(session: &Session, path: &str, query: &[(&str, &str)]) -> Result<Ve
     let mut ids = Vec::new();
     loop {
         let offset = ids.len().to_string();
-        let page: Page<Value> = get(session, path, &[query, &[("offset", offset.as_str())]].concat()).await?;
+        let page: Page<Value> =
+            read_as(session.client(), path, &[query, &[("offset", offset.as_str())]].concat()).await?;
         ids.extend(page.data.iter().map(|item| item["id"].as_str().unwrap_or_default().to_owned()));
         if page.data.is_empty() || ids.len() as u64 >= page.total {
             return Ok(ids);
         }
     }
-}
-
-async fn get<T: DeserializeOwned>(
-    session: &Session,
-    path: &str,
-    query: &[(&str, &str)],
-) -> Result<T, CommandError> {
-    let answer = session.client().request(HttpMethod::Get, path, query, None).await?;
-    Ok(decode(&answer.body.unwrap_or_default())?)
 }

@@ -2,14 +2,13 @@
 
 use super::Root;
 use crate::args::FormaApply;
-use crate::commands::answer::send_request;
+use crate::commands::answer::{get_as, post, project_query};
 use crate::context::context;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::text::shell_word;
 use crate::ui::{hint, notice};
-use formwork_api::view::decode;
-use formwork_api::{HttpMethod, StateEntry};
+use formwork_api::StateEntry;
 use formwork_client::project::definition::nearest_project;
 use formwork_diagnostics::text;
 use formwork_forma::{Forma, Resource, StateQuestion};
@@ -19,7 +18,6 @@ use formwork_plugin_terraform::state_file::StateFile;
 use serde_json::json;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// The place of a root's state outside Formwork.
 pub(crate) enum Backend {
@@ -143,8 +141,7 @@ async fn is_absent(
     let question = StateQuestion { declared: own.cloned(), ..StateQuestion::default() };
     let body =
         json!({ "project_id": project_id, "kind": StateQuestion::KIND, "name": "", "arguments": question });
-    let answer =
-        send_request(session, HttpMethod::Post, "/lookups", &[], Some(&body), &Arc::default()).await?;
+    let answer = post(session, "/lookups", &body).await?;
     Ok(answer["roots"][0]["is_match"] == true)
 }
 
@@ -189,9 +186,8 @@ pub(crate) async fn is_managed(
     call: &Resource,
     project_id: Option<&str>,
 ) -> Result<bool, CommandError> {
-    let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
-    let entries: Vec<StateEntry> =
-        decode(&send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?)?;
+    let query = project_query(project_id);
+    let entries: Vec<StateEntry> = get_as(session, "/state", &query).await?;
     let former =
         forma.stacks.iter().find(|stack| stack.label == call.stack).and_then(|stack| stack.alias.as_deref());
     let is_alias = |name: &str| call.alias.as_ref().is_some_and(|alias| alias.as_str() == name);

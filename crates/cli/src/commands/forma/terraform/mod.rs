@@ -26,7 +26,7 @@ use super::options::{RequestOptions, RequestSource};
 use super::work::PlanWorkflow;
 use super::{extract, load_forma, lookups, project_flag, quoted_path, unfinished_import};
 use crate::args::{FormaDecisions, FormaOutput, Global, ImportTerraform, VarFiles};
-use crate::commands::answer::send_request;
+use crate::commands::answer::post;
 use crate::commands::project;
 use crate::error::{CommandError, ModuleError};
 use crate::exit::Exit;
@@ -37,8 +37,7 @@ use crate::ui::{say, text};
 use environment::ImportEnvironment;
 use formwork_api::view::decode;
 use formwork_api::{
-    ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, TerraformExtract,
-    TerraformResource,
+    ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, TerraformExtract, TerraformResource,
 };
 use formwork_client::forma::{Evaluated, request};
 use formwork_client::lookups::Lookups;
@@ -245,15 +244,7 @@ impl Import<'_> {
         }
         note(&format!("Reading {}…", counted(body.resources.len(), "object")));
         let body = serde_json::json!(body);
-        let answer = send_request(
-            self.session,
-            HttpMethod::Post,
-            "/extract/terraform",
-            &[],
-            Some(&body),
-            &Arc::default(),
-        )
-        .await;
+        let answer = post(self.session, "/extract/terraform", &body).await;
         let written: ExtractedForma =
             decode(&answer.inspect_err(|_| chosen.advice.iter().for_each(|advice| note(advice)))?)?;
         for report in &written.reports {

@@ -1,14 +1,14 @@
 //! Chooses a target for each provider configuration, which a Terraform state names but does not describe.
 
+use super::note;
 use super::providers::Providers;
 use super::root::Root;
 use super::source::Input;
-use super::{note, send_request};
 use crate::args::ImportTerraform;
+use crate::commands::answer::{get_as, project_query};
 use crate::error::CommandError;
 use crate::session::Session;
-use formwork_api::view::decode;
-use formwork_api::{FormaTarget, HttpMethod, TerraformTarget};
+use formwork_api::{FormaTarget, TerraformTarget};
 use formwork_core_model::setting_names::{WRITTEN_PATHS, may_hold_path};
 use formwork_plugin_terraform::generate::holds_secret_setting;
 use formwork_plugin_terraform::naming::WORKING_DIRECTORY_KEY;
@@ -17,7 +17,6 @@ use formwork_plugin_terraform::state_file::ProviderConfig;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
 
 /// The targets of an import.
 #[derive(Default)]
@@ -40,9 +39,8 @@ pub(super) async fn choose(
     providers: &Providers,
     root: Option<&Root>,
 ) -> Result<ChosenTargets, CommandError> {
-    let project = Vec::from_iter(arguments.project_id.as_deref().map(|id| ("project_id", id)));
-    let existing: Vec<FormaTarget> =
-        decode(&send_request(session, HttpMethod::Get, "/targets", &project, None, &Arc::default()).await?)?;
+    let project = project_query(arguments.project_id.as_deref());
+    let existing: Vec<FormaTarget> = get_as(session, "/targets", &project).await?;
     let mut configs: BTreeSet<&ProviderConfig> =
         input.state.instances.iter().map(|instance| &instance.provider).collect();
     configs.extend(root.into_iter().flat_map(|root| root.configs.values()));

@@ -7,12 +7,12 @@
 use super::root::Root;
 use super::{Import, VERB, console, counted, load_forma, note, targets};
 use crate::args::VarFiles;
-use crate::commands::answer::send_request;
+use crate::commands::answer::{get_as, project_query};
 use crate::commands::{module, project};
 use crate::error::CommandError;
 use crate::ui::hint;
 use formwork_api::view::{Change, FormaResult, decode};
-use formwork_api::{FormaCommand, HttpMethod, StackOutputs, StateEntry};
+use formwork_api::{FormaCommand, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
 use formwork_core_model::{Expr, ExprLeaf};
 use formwork_forma::Forma;
@@ -300,10 +300,8 @@ impl Import<'_> {
         if !self.input.state.data.iter().any(|instance| is_remote_state(&instance.provider_type)) {
             return Ok(BTreeMap::new());
         }
-        let project = Vec::from_iter(self.arguments.project_id.as_deref().map(|id| ("project_id", id)));
-        let answer =
-            send_request(self.session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
-        let stacks: Vec<StackOutputs> = decode(&answer)?;
+        let project = project_query(self.arguments.project_id.as_deref());
+        let stacks: Vec<StackOutputs> = get_as(self.session, "/outputs", &project).await?;
         let outputs = |StackOutputs { stack, mut outputs, secret, .. }| {
             outputs.extend(secret.into_iter().map(|name| (name, Value::Null)));
             (stack, outputs)
@@ -313,10 +311,8 @@ impl Import<'_> {
 
     /// Rejects a stack with resources that the state does not have, since applying the forma would delete them.
     async fn check_stack_has_no_other_resources(&self) -> Result<(), CommandError> {
-        let project = Vec::from_iter(self.arguments.project_id.as_deref().map(|id| ("project_id", id)));
-        let entries: Vec<StateEntry> = decode(
-            &send_request(self.session, HttpMethod::Get, "/state", &project, None, &Arc::default()).await?,
-        )?;
+        let project = project_query(self.arguments.project_id.as_deref());
+        let entries: Vec<StateEntry> = get_as(self.session, "/state", &project).await?;
         let state = &self.input.state;
         let addresses = state
             .instances
