@@ -1,5 +1,6 @@
 //! Arguments of the commands for logins, passwords, service accounts and sign-on.
 
+use super::object_ids::{LoginId, ProviderId, RuleId};
 use super::{Page, Role, UserId, secret};
 use clap::{Args, Subcommand};
 use formwork_secret::Secret;
@@ -105,29 +106,6 @@ pub(crate) struct ListLogins {
     #[command(flatten)]
     pub(crate) page: Page,
 }
-
-/// Defines arguments that name an object by place or by a flag.
-macro_rules! object_id {
-    ($name:ident, $flag:ident, $value:literal, $help:literal) => {
-        #[derive(Debug, Args)]
-        pub(crate) struct $name {
-            #[arg(value_name = $value, help = $help, required_unless_present = stringify!($flag))]
-            id: Option<String>,
-            #[arg(long, visible_alias = "id", value_name = "ID", help = $help, conflicts_with = "id")]
-            $flag: Option<String>,
-        }
-
-        impl $name {
-            pub(crate) fn get(&self) -> &str {
-                self.id.as_deref().or(self.$flag.as_deref()).unwrap_or_default()
-            }
-        }
-    };
-}
-
-object_id!(LoginId, login_id, "LOGIN_ID", "The login's id (`login_…`)");
-object_id!(ProviderId, provider_id, "PROVIDER_ID", "The identity provider's id or name");
-object_id!(RuleId, rule_id, "RULE_ID", "The rule's id or name");
 
 /// The settings with which people sign in at a provider.
 #[derive(Debug, Args)]

@@ -1,5 +1,6 @@
 //! Arguments for uploading and downloading files, for price lists, and for validating orchestrations.
 
+use super::object_ids::FileId;
 use super::{Page, ProjectId};
 use clap::Args;
 use std::path::PathBuf;
@@ -45,16 +46,6 @@ pub(crate) struct NewFile {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct FileId {
-    /// The file's id (`file_…`)
-    #[arg(value_name = "FILE_ID", required_unless_present = "file_id")]
-    id: Option<String>,
-    /// The file's id (`file_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    file_id: Option<String>,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct DownloadFile {
     #[command(flatten)]
     pub(crate) file: FileId,
@@ -64,12 +55,6 @@ pub(crate) struct DownloadFile {
     /// Overwrite the file if it exists
     #[arg(long, requires = "output")]
     pub(crate) force: bool,
-}
-
-impl FileId {
-    pub(crate) fn get(&self) -> &str {
-        self.id.as_deref().or(self.file_id.as_deref()).unwrap_or_default()
-    }
 }
 
 #[derive(Debug, Args)]

@@ -34,6 +34,7 @@ mod lsp;
 #[cfg(feature = "mcp")]
 mod mcp;
 mod module;
+mod object_ids;
 mod only_pkl;
 mod operator;
 mod other_tools;
@@ -81,7 +82,7 @@ pub(crate) use eval_limits::scan_eval_limits;
 pub(crate) use export::{Export, ExportTerraform};
 pub(crate) use family::{called_as_soat, program};
 pub(crate) use files::{
-    DownloadFile, FileId, NewFile, ProjectPrices, UpdateProjectPrices, UploadFile, UploadFileBase64,
+    DownloadFile, NewFile, ProjectPrices, UpdateProjectPrices, UploadFile, UploadFileBase64,
     ValidateOrchestration,
 };
 pub(crate) use forma::{
@@ -111,6 +112,7 @@ pub(crate) use mcp::Mcp;
 pub(crate) use module::Module;
 #[cfg(feature = "terraform")]
 pub(crate) use module::{ModuleAdd, ModuleInstall, ModuleOptions, ModuleUpgrade};
+pub(crate) use object_ids::{FileId, OperationId, ProjectId, TokenId, UserId};
 pub(crate) use only_pkl::calls_pkl;
 pub(crate) use operator::{Admin, Agent, AgentStart, Configure, PruneHistory};
 pub(crate) use parsing::{Invocation, command_tree, parse};
@@ -126,10 +128,7 @@ pub(crate) use project::{Init, Project};
 pub(crate) use provider::Provider;
 #[cfg(feature = "terraform")]
 pub(crate) use provider::{ProviderAdd, ProviderInstall, ProviderRemove, ProviderSources, ProviderUpgrade};
-pub(crate) use records::{
-    CancelOperation, CreateProject, CreateToken, FormationEvents, OperationId, Page, ProjectId, TokenId,
-    UpdateProject,
-};
+pub(crate) use records::{CancelOperation, CreateProject, CreateToken, FormationEvents, Page, UpdateProject};
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use review::{Review, ReviewId, Verdict};
 pub(crate) use routed::RoutedCall;
@@ -139,5 +138,5 @@ pub(crate) use soat_names::{asks_for_whole_history, list_of};
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use types::Types;
-pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
+pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role};
 pub(crate) use verbs::{DEFAULT_FORMA, Fmt, PlanFormat, Validate, VarFiles};

@@ -1,6 +1,7 @@
 //! Arguments that name or list operations, projects and tokens.
 
 use super::FormationId;
+use super::object_ids::{OperationId, ProjectId};
 use clap::Args;
 
 /// Which page of a list.
@@ -22,23 +23,6 @@ pub(crate) struct FormationEvents {
     pub(crate) page: Page,
 }
 
-/// Names an operation.
-#[derive(Debug, Args)]
-pub(crate) struct OperationId {
-    /// The operation's id (`form_op_…`)
-    #[arg(value_name = "OPERATION_ID", required_unless_present = "operation_id")]
-    id: Option<String>,
-    /// The operation's id (`form_op_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    operation_id: Option<String>,
-}
-
-impl OperationId {
-    pub(crate) fn get(&self) -> &str {
-        self.id.as_deref().or(self.operation_id.as_deref()).unwrap_or_default()
-    }
-}
-
 #[derive(Debug, Args)]
 pub(crate) struct CancelOperation {
     #[command(flatten)]
@@ -53,23 +37,6 @@ pub(crate) struct CreateProject {
     /// The tenant's name, which must be unique
     #[arg(long)]
     pub(crate) name: String,
-}
-
-/// Names a tenant.
-#[derive(Debug, Args)]
-pub(crate) struct ProjectId {
-    /// The tenant's id (`proj_…`)
-    #[arg(value_name = "PROJECT_ID", required_unless_present = "project_id")]
-    id: Option<String>,
-    /// The tenant's id (`proj_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    project_id: Option<String>,
-}
-
-impl ProjectId {
-    pub(crate) fn get(&self) -> &str {
-        self.id.as_deref().or(self.project_id.as_deref()).unwrap_or_default()
-    }
 }
 
 #[derive(Debug, Args)]
@@ -114,21 +81,4 @@ pub(crate) struct UpdateProject {
     /// Whether the content of generations and traces is stored: `full` or `none`
     #[arg(long, value_name = "MODE")]
     pub(crate) trace_content_mode: Option<String>,
-}
-
-/// Names a token.
-#[derive(Debug, Args)]
-pub(crate) struct TokenId {
-    /// The token's id (`token_…`)
-    #[arg(value_name = "TOKEN_ID", required_unless_present = "token_id")]
-    id: Option<String>,
-    /// The token's id (`token_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    token_id: Option<String>,
-}
-
-impl TokenId {
-    pub(crate) fn get(&self) -> &str {
-        self.id.as_deref().or(self.token_id.as_deref()).unwrap_or_default()
-    }
 }

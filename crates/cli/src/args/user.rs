@@ -1,5 +1,6 @@
 //! Arguments of the commands for users, logins and the audit log.
 
+use super::object_ids::UserId;
 use super::{Page, secret};
 use clap::{Args, ValueEnum};
 use formwork_secret::Secret;
@@ -42,23 +43,6 @@ pub(crate) struct CreateUser {
     /// The role. For `developer` and the other ready-made roles, run `attach-user-policies` next
     #[arg(long, value_enum, default_value_t)]
     pub(crate) role: Role,
-}
-
-/// Names a user.
-#[derive(Debug, Args)]
-pub(crate) struct UserId {
-    /// The user's id or name
-    #[arg(value_name = "USER_ID", required_unless_present = "user_id")]
-    id: Option<String>,
-    /// The user's id or name
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    user_id: Option<String>,
-}
-
-impl UserId {
-    pub(crate) fn get(&self) -> &str {
-        self.id.as_deref().or(self.user_id.as_deref()).unwrap_or_default()
-    }
 }
 
 #[derive(Debug, Args)]
