@@ -1,6 +1,6 @@
 //! Builds the command tree, and parses a command line with it.
 
-use super::family::{Family, NOT_SOAT, family};
+use super::family::{Family, family};
 use super::{
     Agent, Command, Global, Parameter, Static, Status, common_flags, emergency, eval_limits, flag_groups,
     formae_habits, help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource,
@@ -44,12 +44,28 @@ fn tree_for(line: &[OsString], family: Family, page: subjects::Page) -> clap::Co
     let commands = if is_static { common_flags::add_json(static_tree()) } else { command_tree() };
     let mut tree = flag_groups::arrange(commands);
     if family == Family::Soat {
+        let not_in_soat = commands_not_in_soat();
         tree = tree.name("soat").mut_subcommands(|command| {
-            let hidden = command.is_hide_set() || NOT_SOAT.contains(&command.get_name());
+            let hidden = command.is_hide_set() || not_in_soat.contains(&command.get_name());
             command.hide(hidden)
         });
     }
     help::with_page(tree, family, page)
+}
+
+/// The commands that `soat` does not have: nearly all that print text, and a few that print JSON.
+fn commands_not_in_soat() -> Vec<&'static str> {
+    let shared = ["completions", "configure", "list-commands", "login", "logout"];
+    let mut commands = common_flags::commands_for_people();
+    commands.retain(|command| !shared.contains(command));
+    commands.extend([
+        "chat",
+        "diff-formation-revisions",
+        "formation-schema",
+        "get-formation-revision",
+        "list-formation-revisions",
+    ]);
+    commands
 }
 
 /// Parses a command line. `parameters_of` returns the variables that a forma (a Pkl file) declares, since each is also
