@@ -8,7 +8,7 @@ use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::text::lines;
+use crate::ui::text::{counted, lines};
 use crate::ui::{json, notice, table};
 use formwork_api::view::decode;
 use formwork_api::{Client, HttpMethod, Rule, RuleTest};
@@ -160,8 +160,8 @@ fn warn(warnings: &[String]) {
 /// The result of a test as text.
 fn report(test: &RuleTest) -> String {
     let RuleTest { operations, stopped, warned, skipped, .. } = test;
-    let noun = if *operations == 1 { "operation" } else { "operations" };
-    let mut text = format!("{}: would have stopped {stopped} of {operations} {noun}", clean(&test.name));
+    let tested = counted(*operations, "operation");
+    let mut text = format!("{}: would have stopped {stopped} of {tested}", clean(&test.name));
     if *warned > 0 {
         let _ = write!(text, ", and warned of {warned}");
     }

@@ -5,7 +5,7 @@
 use super::plan_summary::{self, Coverage, Summary};
 use super::{plan_text, releases, wrap};
 use crate::ui::style::Styles;
-use crate::ui::text::terminal_width;
+use crate::ui::text::{counted, terminal_width};
 use formwork_api::ShownAction;
 use formwork_api::view::{self, Plan};
 use formwork_core_model::TARGET_STACK;
@@ -170,7 +170,6 @@ pub(crate) fn drift_names(planned: &view::FormaResult) -> Vec<String> {
 /// The line that says how many rules have checked how many changes, if there are rules.
 pub(super) fn rule_checks(planned: &Plan) -> Option<String> {
     let checks = planned.rule_checks?;
-    let counted = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     Some(format!("{} checked {}.", counted(checks.rules, "rule"), counted(checks.changes, "change")))
 }
 

@@ -83,6 +83,14 @@ pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> St
     safe
 }
 
+/// Formats a count with its noun in the singular or plural.
+pub(crate) fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(u64::MAX) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! The closing notes of a discovery: the types that it did not scan, and the objects that `extract` will lack.
 
 use super::{say, text};
+use crate::ui::text::counted;
 use formwork_api::{ScannedTarget, ScannedTargets};
 
 /// The most types that a note names. More are only counted.
@@ -53,12 +54,8 @@ fn gaps(target: &ScannedTarget) -> Option<String> {
     if gaps.is_empty() {
         return None;
     }
-    let scanned = counted(target.scanned.len() as u64, "type");
+    let scanned = counted(target.scanned.len(), "type");
     Some(format!("scanned {scanned} on `{}`; {}. `--json` has the lists", target.target, gaps.join("; ")))
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! `admin backup` and `admin verify`: writes a backup of the ledger, and checks one.
 
-use super::{counted, place, print};
+use super::{place, print};
 use crate::context::context;
 use crate::error::OperatorError;
+use crate::ui::text::counted;
 use formwork_api::Time;
 use formwork_client::session::{keys, sandbox, stores};
 use formwork_config::Settings;

@@ -104,14 +104,6 @@ fn lock(settings: &Settings) -> Result<DataLock, OperatorError> {
     try_lock(settings)?.map_err(|pid| OperatorError::InUse { pid })
 }
 
-/// Formats a count with its noun in the singular or plural.
-fn counted(count: impl TryInto<u64>, noun: &str) -> String {
-    match count.try_into().unwrap_or(u64::MAX) {
-        1 => format!("1 {noun}"),
-        count => format!("{count} {noun}s"),
-    }
-}
-
 /// Prints a message on stderr.
 fn print(text: &str) {
     say(format_args!("{}", crate::ui::text::lines(text)));

@@ -1,9 +1,10 @@
 //! `admin prune`: deletes old history from the ledger.
 
-use super::{counted, place, print, try_lock};
+use super::{place, print, try_lock};
 use crate::args::PruneHistory;
 use crate::context::context;
 use crate::error::OperatorError;
+use crate::ui::text::counted;
 use formwork_client::session::stores;
 use formwork_config::{Database, Settings};
 use formwork_platform::PlatformDeletionRules;

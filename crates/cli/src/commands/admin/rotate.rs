@@ -3,10 +3,11 @@
 //! The new key is written to disk before the ledger uses it, and replaces the old key only afterwards. If the command
 //! is killed at any point, one of the two files holds the ledger's key, and the next start detects which.
 
-use super::{counted, lock, place, print};
+use super::{lock, place, print};
 use crate::context::context;
 use crate::error::OperatorError;
 use crate::ui::say;
+use crate::ui::text::counted;
 use formwork_client::error::SessionError;
 use formwork_client::session::{keys, stores};
 use formwork_config::{Database, Settings, name};

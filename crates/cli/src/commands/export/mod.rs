@@ -8,6 +8,7 @@ use crate::args::{Export, ExportTerraform};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
+use crate::ui::text::counted;
 use crate::ui::{hint, notice, say, text};
 use directory::Contents;
 use formwork_api::TerraformExport;
@@ -23,11 +24,8 @@ pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, Com
         notice::warn(note);
     }
     let out = clean(&arguments.out.to_string_lossy());
-    let plural = if export.resources == 1 { "" } else { "s" };
-    say(format_args!(
-        "Exported {} resource{plural} to {out}. Its `.gitignore` lists the files with secrets.",
-        export.resources
-    ));
+    let resources = counted(export.resources, "resource");
+    say(format_args!("Exported {resources} to {out}. Its `.gitignore` lists the files with secrets."));
     if contents.has_copies() {
         say(format_args!(
             "It also lists the copies of the files that the resources name. Remove those without secrets from it."

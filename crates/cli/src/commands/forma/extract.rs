@@ -12,6 +12,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::machine::print;
+use crate::ui::text::counted;
 use crate::ui::{json, say, text};
 use clap::ValueEnum;
 use formwork_api::{ExtractAnswer, ExtractReport, ExtractedForma, HttpMethod};
@@ -193,7 +194,7 @@ impl<'a> Destination<'a> {
             fs::create_dir_all(path.parent().unwrap_or(self.directory)).map_err(failed)?;
             formwork_files::overwrite(path, file.text.as_bytes()).map_err(failed)?;
         }
-        let files = if paths.len() == 1 { "1 file".to_owned() } else { format!("{} files", paths.len()) };
+        let files = counted(paths.len(), "file");
         let next: Vec<String> = first
             .into_iter()
             .chain(paths.first().and_then(|main| self.plan_command(main, written)))

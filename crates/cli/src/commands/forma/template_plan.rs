@@ -3,6 +3,7 @@
 
 use super::selection::FORCED;
 use crate::error::CommandError;
+use crate::ui::text::counted;
 use formwork_api::{Client, Detail, stored_plans};
 use formwork_client::error::FileError;
 use formwork_core_model::{ErrorCode, TARGET_TYPE, sha256_hex};
@@ -148,8 +149,7 @@ pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(),
         )));
     }
     if !drifted.is_empty() && drifted.iter().all(|id| forced.contains(id)) {
-        let noun = if drifted.len() == 1 { "resource" } else { "resources" };
-        let message = format!("This plan overwrites the drift of {} {noun}", drifted.len());
+        let message = format!("This plan overwrites the drift of {}", counted(drifted.len(), "resource"));
         let mut warnings: Vec<Value> = items(&mut answer["plan"], "warnings").map(Value::take).collect();
         warnings.push(json!({ "path": FORCED, "code": "drifted", "message": message }));
         answer["plan"]["warnings"] = warnings.into();

@@ -7,7 +7,7 @@ use crate::commands::forma::Destination;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::ui::text::{self, shell_word};
+use crate::ui::text::{self, counted, shell_word};
 use crate::ui::{json, say};
 use formwork_api::{ExtractedFile, ExtractedForma};
 use formwork_client::project::id as project_id;
@@ -85,8 +85,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
         })
         .collect();
     let mut summary = destination.write(&forma, arguments.yes).await?;
-    let plural = if count == 1 { "" } else { "s" };
-    _ = writeln!(summary, "\nThe stack `{stack}` declares {count} resource{plural}.");
+    _ = writeln!(summary, "\nThe stack `{stack}` declares {}.", counted(count, "resource"));
     if earlier.is_some() {
         summary.push_str("Its `protect`, `retain` and `ignoreChanges` were kept, and other edits overwritten. To keep all\n");
         summary.push_str("of your changes, include the manifests with `@k8s/sources.pkl` instead.\n");

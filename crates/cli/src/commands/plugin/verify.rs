@@ -3,6 +3,7 @@
 use crate::args::PluginVerify;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
+use crate::ui::text::counted;
 use crate::ui::{json, text};
 use formwork_client::packages;
 use formwork_core_model::Json;
@@ -66,8 +67,4 @@ fn page(verified: &Verified) -> String {
         count => writeln!(page, "{} in {types}{warned}", counted(count, "error")),
     };
     page
-}
-
-fn counted(count: usize, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }

@@ -1,7 +1,7 @@
 //! The table of `--timings`. It does no I/O and reads no clock.
 
 use super::phase::{Phase, SERVER_PHASES};
-use crate::ui::text::{columns, fitted};
+use crate::ui::text::{columns, counted, fitted};
 use formwork_api::{CallProgress, RequestProgress};
 use formwork_diagnostics::clean;
 use formwork_engine::progress::Phase as ServerPhase;
@@ -90,7 +90,7 @@ pub(super) fn render(spent: &BTreeMap<Phase, Duration>, server: &ServerTimes) ->
             lines.push(line);
             continue;
         };
-        lines.push(format!("{line}  {}", resources(calls.count)));
+        lines.push(format!("{line}  {}", counted(calls.count, "resource")));
         let mut targets: Vec<_> = calls.targets.iter().collect();
         targets.sort_by_key(|(_, target)| Reverse(target.busy));
         for (name, target) in targets {
@@ -98,7 +98,7 @@ pub(super) fn render(spent: &BTreeMap<Phase, Duration>, server: &ServerTimes) ->
             lines.push(format!(
                 "{}       {}",
                 timed(&title, target.busy.as_millis()),
-                resources(target.count)
+                counted(target.count, "resource")
             ));
         }
     }
@@ -129,10 +129,6 @@ fn timed(title: &str, millis: u128) -> String {
     let title = fitted(title, TITLE_WIDTH);
     let padding = " ".repeat(TITLE_WIDTH.saturating_sub(columns(&title)));
     format!("  {title}{padding} {:>4}.{:03}s", millis / 1000, millis % 1000)
-}
-
-fn resources(count: u64) -> String {
-    if count == 1 { "1 resource".to_owned() } else { format!("{count} resources") }
 }
 
 #[cfg(test)]

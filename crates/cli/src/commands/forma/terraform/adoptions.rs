@@ -3,8 +3,9 @@
 //! Each match is an adoption: it tells the server to manage the existing object instead of creating one.
 
 use super::source::Input;
-use super::{Import, counted, note};
+use super::{Import, note};
 use crate::error::CommandError;
+use crate::ui::text::counted;
 use formwork_core_model::DeletionPolicy;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::{Adoption, Forma};

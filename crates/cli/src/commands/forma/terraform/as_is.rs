@@ -2,7 +2,7 @@
 
 use super::provider_versions::VersionChooser;
 use super::source::{DEFAULT_WORKSPACE, Input, selected_workspace};
-use super::{VERB, apply_command, as_is_environment, counted, environment, note, workflow};
+use super::{VERB, apply_command, as_is_environment, environment, note, workflow};
 use crate::args::{Global, ImportTerraform, VarFiles};
 use crate::commands::forma::work::PlanWorkflow;
 use crate::commands::forma::{load_forma, lookups, project_flag, quoted_path, sent_code, unfinished_import};
@@ -12,6 +12,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
+use crate::ui::text::counted;
 use formwork_api::FormaMode;
 use formwork_client::forma::Evaluated;
 use formwork_client::project::lock::Lock;

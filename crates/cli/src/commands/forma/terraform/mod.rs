@@ -33,6 +33,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::prompt::is_attended;
+use crate::ui::text::counted;
 use crate::ui::{say, text};
 use environment::ImportEnvironment;
 use formwork_api::view::decode;
@@ -112,10 +113,6 @@ struct Import<'a> {
 /// Prints a message on stderr.
 fn note(message: &str) {
     say(format_args!("{}", text::lines(message)));
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 impl Import<'_> {

@@ -5,12 +5,13 @@
 //! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
 use super::root::Root;
-use super::{Import, VERB, console, counted, load_forma, note, targets};
+use super::{Import, VERB, console, load_forma, note, targets};
 use crate::args::VarFiles;
 use crate::commands::answer::{get_as, project_query};
 use crate::commands::{module, project};
 use crate::error::CommandError;
 use crate::ui::hint;
+use crate::ui::text::counted;
 use formwork_api::view::{Change, FormaResult, decode};
 use formwork_api::{FormaCommand, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
