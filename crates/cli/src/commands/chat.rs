@@ -115,7 +115,7 @@ impl Conversation {
             io::stdin().lock().take(LONGEST_LINE).read_until(b'\n', &mut line).map(|_| line)
         });
         let line = reading.await.map_err(io::Error::other).and_then(|read| read);
-        let line = line.map_err(|source| CommandError::Read { path: "<stdin>".into(), source })?;
+        let line = line.map_err(CommandError::reading("<stdin>"))?;
         if line.len() as u64 >= LONGEST_LINE {
             return Err(FileError::TooLarge { path: "<stdin>".into(), limit: LONGEST_LINE }.into());
         }

@@ -46,7 +46,7 @@ fn read_template(arguments: &TemplateArgs) -> Result<Option<SourceText>, Command
     let (name, bytes) = if path.as_os_str() == "-" {
         ("<stdin>".to_owned(), read(io::stdin().lock(), path, MAX_TEMPLATE)?)
     } else {
-        let file = File::open(path).map_err(|source| CommandError::Read { path: path.clone(), source })?;
+        let file = File::open(path).map_err(CommandError::reading(&path))?;
         (path.display().to_string(), read(file, path, MAX_TEMPLATE)?)
     };
     let text = decode(&bytes).map_err(|_| unreadable(&name, &bytes))?;

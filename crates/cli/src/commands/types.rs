@@ -16,8 +16,7 @@ const MAX_SUGGESTED: usize = 5;
 
 /// Lists the packages if there is no query, describes a type if the query identifies one, and else lists the matches.
 pub(super) fn run(arguments: &Types) -> Result<Exit, CommandError> {
-    let directory =
-        std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
+    let directory = std::env::current_dir().map_err(CommandError::reading("."))?;
     let available = types::available(&context(), &directory)?;
     if let Some(Err(error)) = &available.project {
         let reason = error.to_string();

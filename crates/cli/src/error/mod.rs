@@ -208,6 +208,16 @@ impl From<SchemaError> for CommandError {
 }
 
 impl CommandError {
+    /// Returns a function that turns an I/O error into the error for reading `path`.
+    pub(crate) fn reading(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Read { path: path.into(), source }
+    }
+
+    /// Returns a function that turns an I/O error into the error for writing `path`.
+    pub(crate) fn writing(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Write { path: path.into(), source }
+    }
+
     /// Attaches the template that the locations in a server's error refer to.
     pub(crate) fn in_source(self, source: Option<SourceText>) -> Self {
         match self {

@@ -147,12 +147,10 @@ fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
     };
     let mut encoded = Vec::with_capacity(files.len());
     for (path, file) in files {
-        encoded
-            .push(encode(path, file).map_err(|source| CommandError::Write { path: path.clone(), source })?);
+        encoded.push(encode(path, file).map_err(CommandError::writing(&path))?);
     }
     for ((path, _), bytes) in files.iter().zip(encoded) {
-        formwork_files::rewrite(path, &bytes)
-            .map_err(|source| CommandError::Write { path: path.clone(), source })?;
+        formwork_files::rewrite(path, &bytes).map_err(CommandError::writing(&path))?;
     }
     Ok(())
 }

@@ -120,8 +120,7 @@ fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
         return Ok(false);
     }
     if !check {
-        formwork_files::rewrite(path, formatted.as_bytes())
-            .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
+        formwork_files::rewrite(path, formatted.as_bytes()).map_err(CommandError::writing(path))?;
     }
     json::print_text(&format!("{}\n", clean(&name)))?;
     Ok(true)

@@ -39,7 +39,7 @@ fn write_within(path: &Path, text: &str, limit: u64) -> Result<(), CommandError>
     }
     formwork_files::write(path, text.as_bytes(), Mode::Exact(0o600), Flush::Contents)
         .and_then(|()| formwork_files::flush_name_if_possible(path))
-        .map_err(|source| CommandError::Write { path: path.to_owned(), source })
+        .map_err(CommandError::writing(path))
 }
 
 /// Reads a plan file without validating it; the server does that.

@@ -27,7 +27,7 @@ pub(in crate::commands) fn remove_earlier(command: &Command) -> Result<(), Comma
     if !path.is_symlink() && fs::remove_file(path).is_ok() {
         return Ok(());
     }
-    formwork_files::overwrite(path, b"").map_err(|source| CommandError::Write { path: path.clone(), source })
+    formwork_files::overwrite(path, b"").map_err(CommandError::writing(&path))
 }
 
 /// Moves the document from a response to a file, and says what it leaves out.
@@ -36,7 +36,7 @@ pub(super) fn write(path: &Path, response: &mut Value) -> Result<(), CommandErro
     let document = document.ok_or(TransportError::Unexpected { status: 200, source: None })?;
     // Tools quote the lines of a finding, which one long line would make useless.
     formwork_files::overwrite(path, format!("{document:#}\n").as_bytes())
-        .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
+        .map_err(CommandError::writing(path))?;
     let file = lines(&path.display().to_string());
     for note in document["formwork"]["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         notice::warn(&format!("in {file}, {}", lines(note)));

@@ -31,7 +31,7 @@ pub(super) fn begin(forma: &Path) -> Result<(), CommandError> {
     let path = marker(forma);
     let text =
         "The import of this forma is not complete. While this file exists, the forma cannot be applied.\n";
-    formwork_files::rewrite(&path, text.as_bytes()).map_err(|source| CommandError::Write { path, source })
+    formwork_files::rewrite(&path, text.as_bytes()).map_err(CommandError::writing(path))
 }
 
 /// Removes the marker, if there is one.

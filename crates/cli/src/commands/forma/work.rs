@@ -488,7 +488,7 @@ impl<'a> PlanWorkflow<'a> {
             Route::Commands => {
                 if let Some(parked) = parked {
                     let read = parked.put_back(request.forma.get_or_insert_default());
-                    read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
+                    read.map_err(CommandError::reading(std::env::temp_dir()))?;
                 }
                 serde_json::json!({ "command": request })
             }
@@ -778,7 +778,7 @@ impl<'a> PlanWorkflow<'a> {
         let response = if let Some(parked) = parked {
             let mut whole = request.clone();
             let read = parked.put_back(whole.forma.get_or_insert_default());
-            read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
+            read.map_err(CommandError::reading(std::env::temp_dir()))?;
             client.submit_owned_command(whole, &query).await
         } else {
             client.submit_command_with_query(request, &query).await

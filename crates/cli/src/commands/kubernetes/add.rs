@@ -85,7 +85,7 @@ pub(crate) async fn add(arguments: &SchemaAdd) -> Result<Exit, CommandError> {
 
 /// The directory of the nearest project, relative to the working directory. It must import the plugin's schema.
 pub(super) fn project() -> Result<PathBuf, CommandError> {
-    let here = std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
+    let here = std::env::current_dir().map_err(CommandError::reading("."))?;
     let root = definition::nearest_project(&here);
     let text = root.as_ref().and_then(|root| formwork_diagnostics::text::read(root.join("PklProject")).ok());
     let imports_schema = text.is_some_and(|text| definition::imported_copies(&text).contains(ABOUT.name));

@@ -42,7 +42,7 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
         } else {
             (path.display().to_string(), text::read(&path))
         };
-        match manifests::read(&name, &read.map_err(|source| CommandError::Read { path, source })?) {
+        match manifests::read(&name, &read.map_err(CommandError::reading(path))?) {
             Ok(found) => objects.extend(found),
             Err(mistake) => problems.push(mistake),
         }

@@ -61,7 +61,7 @@ impl GeneratedFile {
         let text = format!("{comment} {HEADER}{}\n{body}", checksum(body));
         let written = path.parent().map_or(Ok(()), fs::create_dir_all);
         let written = written.and_then(|()| formwork_files::rewrite(path, text.as_bytes()));
-        written.map_err(|source| CommandError::Write { path: path.clone(), source })
+        written.map_err(CommandError::writing(&path))
     }
 }
 

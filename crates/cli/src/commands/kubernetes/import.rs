@@ -126,7 +126,7 @@ fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
 fn write_private(path: &Path, values: &Json) -> Result<(), CommandError> {
     formwork_files::write(path, format!("{values:#}\n").as_bytes(), Mode::Private, Flush::Contents)
         .and_then(|()| formwork_files::flush_name_if_possible(path))
-        .map_err(|source| CommandError::Write { path: path.to_owned(), source })
+        .map_err(CommandError::writing(path))
 }
 
 /// Builds the forma's target. Projects share targets by label, so the label includes the stack's name.

@@ -377,7 +377,7 @@ fn plans_directory() -> Result<PathBuf, CommandError> {
     };
     let directory = cache_directory().ok_or_else(missing)?.join("plans");
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory);
-    created.map_err(|source| CommandError::Write { path: directory.clone(), source })?;
+    created.map_err(CommandError::writing(&directory))?;
     for entry in directory.read_dir().into_iter().flatten().flatten() {
         let age = entry
             .metadata()

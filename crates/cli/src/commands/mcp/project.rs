@@ -8,7 +8,7 @@ use formwork_client::project::rules;
 use std::path::{Path, PathBuf};
 
 fn canonical(path: &Path) -> Result<PathBuf, CommandError> {
-    path.canonicalize().map_err(|source| CommandError::Read { path: path.to_owned(), source })
+    path.canonicalize().map_err(CommandError::reading(path))
 }
 
 /// The project's directory, without symbolic links. A client may start a server anywhere, even in the home directory, so

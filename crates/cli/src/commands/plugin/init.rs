@@ -49,8 +49,7 @@ pub(super) fn write_go_sdk(arguments: &PluginGoSdk) -> Result<Exit, CommandError
     if !files.iter().all(is_written) {
         write(&files, directory, PluginError::SdkOccupied)?;
     }
-    let absolute = fs::canonicalize(directory)
-        .map_err(|source| CommandError::Read { path: directory.clone(), source })?;
+    let absolute = fs::canonicalize(directory).map_err(CommandError::reading(&directory))?;
     let [model, plugin] = go_sdk_modules(&absolute)
         .map(|(module, directory)| format!("{module}={}", shell_word(&directory.display().to_string())));
     json::print_text(&text::lines(&format!(
@@ -72,8 +71,7 @@ fn checkout(root: &Path, directory: &Path) -> Result<PathBuf, CommandError> {
         return Err(PluginError::NoCheckout(root.to_owned()).into());
     }
     let parent = parent_of(directory);
-    fs::create_dir_all(parent)
-        .map_err(|source| CommandError::Write { path: directory.to_owned(), source })?;
+    fs::create_dir_all(parent).map_err(CommandError::writing(directory))?;
     let way = nearby::path_from(parent, root).map_err(unread)?;
     // The path starts at the parent, and the plugin's directory is one level deeper.
     Ok(if way.is_absolute() { way } else { Path::new("..").join(way) })

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// The lock cannot be read.
 pub(crate) fn current_project() -> Result<Option<(PathBuf, Lock)>, CommandError> {
-    let here = std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
+    let here = std::env::current_dir().map_err(CommandError::reading("."))?;
     let Some(root) = nearest_project(&here) else { return Ok(None) };
     let lock = Lock::read(&root)?.unwrap_or_default();
     Ok(Some((root, lock)))

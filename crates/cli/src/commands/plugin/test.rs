@@ -36,8 +36,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     log::install(Settings::from_environment(&Environment::from_process())?.log);
     let staged =
         Staged::from_path(&arguments.path, arguments.program.as_deref()).map_err(PluginError::Stage)?;
-    let scratch =
-        tempfile::tempdir().map_err(|source| CommandError::Write { path: std::env::temp_dir(), source })?;
+    let scratch = tempfile::tempdir().map_err(CommandError::writing(std::env::temp_dir()))?;
     let scenarios = read_scenarios(&arguments, &staged, &scratch)?;
     // The listener watches the plugin's output for leaked secrets.
     let listener = Listener::default();

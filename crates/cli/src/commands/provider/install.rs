@@ -394,7 +394,7 @@ fn with_variables(
         saved
             .map_err(io::Error::other)
             .and_then(|()| provider.index.save(directory))
-            .map_err(writing(directory))?;
+            .map_err(CommandError::writing(directory))?;
     }
     Ok(provider)
 }
@@ -423,7 +423,7 @@ async fn install(
     }
     let index = generate_plugin(found, package, plugin, &directory).await?;
     let directory = prepared.install().map_err(PluginError::from)?;
-    let unreadable = || writing(&directory)(io::Error::other("its index is invalid"));
+    let unreadable = || CommandError::writing(&directory)(io::Error::other("its index is invalid"));
     InstalledProvider::from_index(directory.clone(), index).ok_or_else(unreadable)
 }
 
@@ -480,11 +480,5 @@ async fn generate_plugin(
         provenance: serde_json::json!(provenance),
     };
     let written = Installed::write(directory, settings, &schema).map_err(io::Error::other);
-    written.and_then(|_| plugin.write(directory)).map_err(writing(directory))
-}
-
-/// Returns a function that turns an I/O error into the error for writing `path`.
-fn writing(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<> {
-    let path = path.to_owned();
-    move |source| CommandError::Write { path, source }
+    written.and_then(|_| plugin.write(directory)).map_err(CommandError::writing(directory))
 }

@@ -70,8 +70,7 @@ pub(super) struct CurrentProject {
 impl CurrentProject {
     /// Finds the nearest project at or above the working directory, and reads its lock file.
     pub(super) fn find() -> Result<Self, CommandError> {
-        let here =
-            std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
+        let here = std::env::current_dir().map_err(CommandError::reading("."))?;
         let root = here.ancestors().find(|at| is_project(at));
         let root = root.map(|root| if root == here { PathBuf::from(".") } else { root.to_owned() });
         let lock = root.as_deref().map(Lock::read).transpose()?.flatten().unwrap_or_default();

@@ -136,7 +136,7 @@ fn projects() -> Vec<PathBuf> {
 fn create_store() -> Result<(), CommandError> {
     DataDir::locate(&Environment::from_process())?.prepare()?;
     let store = modules::store()?;
-    std::fs::create_dir_all(&store).map_err(|source| CommandError::Write { path: store, source })
+    std::fs::create_dir_all(&store).map_err(CommandError::writing(store))
 }
 
 fn invalid(source: &str, problem: &dyn std::fmt::Display) -> CommandError {
@@ -167,7 +167,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         store.install_unaccepted(&bundle).map_err(ModuleError::from)?;
         let installed = modules::store()?;
         checkouts::record(&installed, &checksum, request.project)
-            .map_err(|source| CommandError::Write { path: installed.join(&checksum), source })?;
+            .map_err(CommandError::writing(installed.join(&checksum)))?;
         if root.directory.iter().any(|name| name == TERRAGRUNT_CACHE) {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| notice::warn(TERRAGRUNT_LIMITS));

@@ -165,8 +165,7 @@ async fn check_in(project: &Path, source: &str, checksum: &str, verb: &str) -> R
         };
         store.install_unaccepted(&planned).map_err(ModuleError::from)?;
     }
-    checkouts::record(&directory, checksum, project)
-        .map_err(|source| CommandError::Write { path: directory.join(checksum), source })
+    checkouts::record(&directory, checksum, project).map_err(CommandError::writing(directory.join(checksum)))
 }
 
 /// The version of a root that has this checksum, if its checkout has that.

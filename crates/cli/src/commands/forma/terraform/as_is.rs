@@ -35,7 +35,7 @@ pub(super) async fn import(
     input: Option<&Input>,
 ) -> Result<Exit, CommandError> {
     let out = &arguments.out;
-    std::fs::create_dir_all(out).map_err(|source| CommandError::Write { path: out.clone(), source })?;
+    std::fs::create_dir_all(out).map_err(CommandError::writing(&out))?;
     let root = Root::read(out, arguments.source.as_deref().unwrap_or(Path::new(".")))?;
     let workspace =
         input.map(|input| input.workspace.clone()).or_else(|| selected_workspace(&root.directory));
@@ -94,7 +94,7 @@ impl AsIs<'_> {
         }
         unfinished_import::begin(&self.main)?;
         formwork_files::rewrite(&self.main, self.code().as_bytes())
-            .map_err(|source| CommandError::Write { path: self.main.clone(), source })?;
+            .map_err(CommandError::writing(&self.main))?;
         note(&format!("Wrote {}.", self.main.display()));
         Ok(())
     }

@@ -270,8 +270,7 @@ impl Import<'_> {
     /// Writes `main.pkl`, after marking the import as unfinished so that an ordinary `apply` rejects the file.
     fn write_main(&self, text: &str) -> Result<(), CommandError> {
         unfinished_import::begin(&self.main)?;
-        formwork_files::rewrite(&self.main, text.as_bytes())
-            .map_err(|source| CommandError::Write { path: self.main.clone(), source })?;
+        formwork_files::rewrite(&self.main, text.as_bytes()).map_err(CommandError::writing(&self.main))?;
         note(&format!("Wrote {}.", self.main.display()));
         Ok(())
     }

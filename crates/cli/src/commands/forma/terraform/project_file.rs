@@ -20,7 +20,7 @@ fn read_object(path: &Path) -> Result<Map<String, Value>, CommandError> {
     if !path.exists() {
         return Ok(Map::new());
     }
-    let text = text::read(path).map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
+    let text = text::read(path).map_err(CommandError::reading(path))?;
     serde_json::from_str(&text).map_err(|_| {
         CommandError::Unavailable(format!("`{}` is not a JSON object; nothing was imported", path.display()))
     })
@@ -29,7 +29,7 @@ fn read_object(path: &Path) -> Result<Map<String, Value>, CommandError> {
 fn write_json(path: PathBuf, document: &Value) -> Result<(), CommandError> {
     std::fs::create_dir_all(path.parent().unwrap_or(&path))
         .and_then(|()| formwork_files::rewrite(&path, format!("{document:#}\n").as_bytes()))
-        .map_err(|source| CommandError::Write { path, source })
+        .map_err(CommandError::writing(path))
 }
 
 /// The path of an environment's variable file in the project.

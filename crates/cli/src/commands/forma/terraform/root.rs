@@ -327,8 +327,7 @@ impl Root {
         version: Option<String>,
     ) -> Result<AddedModule, CommandError> {
         let project = arguments.out.clone();
-        std::fs::create_dir_all(&project)
-            .map_err(|source| CommandError::Write { path: project.clone(), source })?;
+        std::fs::create_dir_all(&project).map_err(CommandError::writing(&project))?;
         let lock = Lock::read(&project)?.unwrap_or_default();
         let base = input.directory.clone();
         let registry = arguments.sources.registry.clone();

@@ -91,9 +91,7 @@ impl Input {
         let above = directory.parent().filter(|parent| parent.ends_with(WORKSPACES)).and_then(Path::parent);
         let named = above.and(directory.file_name()).map(|name| name.to_string_lossy().into_owned());
         let directory = match &arguments.source {
-            Some(path) => {
-                path.canonicalize().map_err(|source| CommandError::Read { path: path.clone(), source })?
-            }
+            Some(path) => path.canonicalize().map_err(CommandError::reading(&path))?,
             None => above.unwrap_or(&directory).to_owned(),
         };
         // A state that was pulled is that of the selected workspace.

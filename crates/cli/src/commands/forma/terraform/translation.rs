@@ -145,8 +145,7 @@ impl Import<'_> {
         let arguments = self.arguments;
         self.check_stack_has_no_other_resources().await?;
         let targets = self.targets(root).await?;
-        std::fs::create_dir_all(&arguments.out)
-            .map_err(|source| CommandError::Write { path: arguments.out.clone(), source })?;
+        std::fs::create_dir_all(&arguments.out).map_err(CommandError::writing(&arguments.out))?;
         let stacks = self.stack_outputs().await?;
         let entries = std::fs::read_dir(&arguments.out).into_iter().flatten().flatten();
         let taken_files = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
@@ -377,7 +376,7 @@ impl Import<'_> {
         let evaluated =
             load_forma(&paths[0], &VarFiles { paths: Vec::new() }, &secrets, "apply", "reconcile", lookups);
         for path in paths {
-            std::fs::remove_file(&path).map_err(|source| CommandError::Write { path, source })?;
+            std::fs::remove_file(&path).map_err(CommandError::writing(path))?;
         }
         let error = match evaluated {
             Ok(evaluated) => return Ok(compare(draft, &evaluated.forma, corrections)),
