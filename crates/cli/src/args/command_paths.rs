@@ -1,6 +1,7 @@
-//! Edits the subcommands at given paths, such as `["state", "rm"]`, in a tree of clap commands.
+//! Edits the subcommands at given paths, such as `["state", "rm"]`, in a tree of clap commands, and reads
+//! the flags of the subcommand that a parsed line names.
 
-use clap::Command;
+use clap::{ArgMatches, Command};
 
 /// Takes a command and its path, and returns the changed command.
 type Edit = fn(Command, &[&str]) -> Command;
@@ -22,4 +23,18 @@ fn edit_below(command: Command, path: &[&str], paths: &[&[&str]], edit: Edit) ->
         let name = below.get_name().to_owned();
         edit_below(below, &[path, &[name.as_str()]].concat(), paths, edit)
     })
+}
+
+/// The path of the subcommand that a parsed command line names.
+pub(super) fn parsed_path(matches: &ArgMatches) -> Vec<&str> {
+    levels(matches).filter_map(ArgMatches::subcommand_name).collect()
+}
+
+/// The value of a flag of that subcommand; `None` also if it has no such flag.
+pub(super) fn flag_value<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, flag: &str) -> Option<T> {
+    levels(matches).last()?.try_get_one(flag).ok()?.cloned()
+}
+
+fn levels(matches: &ArgMatches) -> impl Iterator<Item = &ArgMatches> {
+    std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1))
 }

@@ -1,6 +1,7 @@
 //! `--json` on the commands that always print JSON, and advice for a command that lacks `--json`, `--dry-run` or
 //! `--stack`.
 
+use super::command_paths::flag_value;
 use super::subjects::Page;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
@@ -49,9 +50,7 @@ pub(super) fn commands_for_people() -> Vec<&'static str> {
 
 /// Whether `--json` was passed to `graph`, or to a command that has the flag only to print its error as JSON.
 pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    let is_given =
-        levels.last().is_some_and(|innermost| matches!(innermost.try_get_one(JSON), Ok(Some(true))));
+    let is_given = flag_value(matches, JSON) == Some(true);
     is_given && (command == "graph" || !commands_for_people().contains(&command))
 }
 

@@ -1,5 +1,6 @@
 //! `--emergency`, on every command that can be refused for a missing approval.
 
+use super::command_paths::flag_value;
 use clap::{Arg, ArgMatches, Command};
 use formwork_client::session::EmergencyReason;
 
@@ -24,8 +25,7 @@ pub(super) fn flag(command: &Command, path: &[&str]) -> Option<Arg> {
 
 /// The flag's value on a parsed command line.
 pub(super) fn parsed(matches: &ArgMatches) -> Option<EmergencyReason> {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    levels.last()?.try_get_one(FLAG).ok()?.cloned()
+    flag_value(matches, FLAG)
 }
 
 #[cfg(test)]

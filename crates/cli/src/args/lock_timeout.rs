@@ -1,6 +1,6 @@
 //! `--lock-timeout` and `--message`, on every command that starts an operation or previews one.
 
-use super::command_paths::edit_commands;
+use super::command_paths::{edit_commands, flag_value, parsed_path};
 use clap::{Arg, ArgMatches, Command};
 use std::time::Duration;
 
@@ -61,19 +61,17 @@ pub(super) fn parse_message(text: &str) -> Result<String, String> {
 
 /// The value of `--message` on a parsed command line.
 pub(super) fn message(matches: &ArgMatches) -> Option<String> {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    let path: Vec<&str> = levels.clone().filter_map(ArgMatches::subcommand_name).collect();
+    let path = parsed_path(matches);
     let has_flag = COMMANDS.contains(&path.as_slice()) || path == ["review", "lift"];
     if !has_flag {
         return None;
     }
-    levels.last()?.try_get_one::<String>(MESSAGE).ok()?.cloned()
+    flag_value(matches, MESSAGE)
 }
 
 /// The flag's value on a parsed command line; zero without it.
 pub(super) fn parsed(matches: &ArgMatches) -> Duration {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    levels.last().and_then(|matches| matches.try_get_one(FLAG).ok().flatten().copied()).unwrap_or_default()
+    flag_value(matches, FLAG).unwrap_or_default()
 }
 
 #[cfg(test)]

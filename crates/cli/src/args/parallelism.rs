@@ -1,5 +1,6 @@
 //! `--parallelism`, on every command that plans or changes objects.
 
+use super::command_paths::flag_value;
 use clap::{Arg, ArgMatches};
 use std::num::NonZeroU16;
 
@@ -20,8 +21,7 @@ fn parse(text: &str) -> Result<NonZeroU16, &'static str> {
 
 /// The flag's value on a parsed command line.
 pub(super) fn parsed(matches: &ArgMatches) -> Option<NonZeroU16> {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    levels.last()?.try_get_one(FLAG).ok()?.copied()
+    flag_value(matches, FLAG)
 }
 
 #[cfg(test)]

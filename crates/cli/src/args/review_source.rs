@@ -1,5 +1,6 @@
 //! `--review-source`, on every command that submits a review.
 
+use super::command_paths::flag_value;
 use clap::{Arg, ArgMatches, Command};
 
 const FLAG: &str = "review-source";
@@ -22,9 +23,7 @@ pub(super) fn add_flag(command: Command) -> Command {
 
 /// The flag's value on a parsed command line, unless that is empty.
 pub(super) fn parsed(matches: &ArgMatches) -> Option<String> {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    let source = levels.last()?.try_get_one::<String>(FLAG).ok()??;
-    (!source.is_empty()).then(|| source.clone())
+    flag_value::<String>(matches, FLAG).filter(|source| !source.is_empty())
 }
 
 #[cfg(test)]

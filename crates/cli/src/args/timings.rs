@@ -1,6 +1,6 @@
 //! `--timings`, on every command that plans or reads resources.
 
-use super::command_paths::edit_commands;
+use super::command_paths::{edit_commands, flag_value, parsed_path};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 const FLAG: &str = "timings";
@@ -36,12 +36,10 @@ pub(super) fn add_flag(tree: Command) -> Command {
 
 /// Whether a parsed command line has the flag; `None` if its command has no such flag.
 pub(super) fn parsed(matches: &ArgMatches) -> Option<bool> {
-    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    let path: Vec<&str> = levels.clone().filter_map(ArgMatches::subcommand_name).collect();
-    if !COMMANDS.contains(&path.as_slice()) {
+    if !COMMANDS.contains(&parsed_path(matches).as_slice()) {
         return None;
     }
-    levels.last()?.try_get_one(FLAG).ok()?.copied()
+    flag_value(matches, FLAG)
 }
 
 #[cfg(test)]
