@@ -37,6 +37,7 @@ mod language;
 #[cfg(feature = "agents")]
 mod listen;
 mod local_only;
+mod local_plugins;
 #[cfg(feature = "lsp")]
 mod lsp;
 #[cfg(feature = "mcp")]

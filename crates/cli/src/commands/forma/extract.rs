@@ -5,9 +5,9 @@
 use super::quoted_path;
 use crate::args::{ExtractAs, FormaExtract};
 use crate::commands::answer::{query_source, send_request};
+use crate::commands::local_plugins::with_plugins;
 use crate::commands::unread::Gaps;
 use crate::commands::{pkl, project};
-use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -17,8 +17,6 @@ use crate::ui::{json, say, text};
 use clap::ValueEnum;
 use formwork_api::{ExtractAnswer, ExtractReport, ExtractedForma, HttpMethod};
 use formwork_client::project::definition::is_project;
-use formwork_client::session::plugins;
-use formwork_config::{DataDir, Environment};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -237,10 +235,9 @@ impl<'a> Destination<'a> {
         let pinned = crate::commands::provider::entries(&self.provider_versions)?;
         #[cfg(not(feature = "terraform"))]
         let pinned = Vec::new();
-        let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
-        let made = project::make(self.directory, plugins.all(), &written.packages, &pinned);
-        plugins.stop().await;
-        made.map(|()| None)
+        with_plugins(|plugins| project::make(self.directory, plugins.all(), &written.packages, &pinned))
+            .await?;
+        Ok(None)
     }
 
     /// The command line that plans the extracted code, and the secrets that it needs.

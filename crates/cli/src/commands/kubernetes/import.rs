@@ -4,15 +4,13 @@
 use super::{files, kept};
 use crate::args::ImportManifests;
 use crate::commands::forma::Destination;
-use crate::context::context;
+use crate::commands::local_plugins::with_plugins;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::text::{self, counted, shell_word};
 use crate::ui::{json, say};
 use formwork_api::{ExtractedFile, ExtractedForma};
 use formwork_client::project::id as project_id;
-use formwork_client::session::plugins;
-use formwork_config::{DataDir, Environment};
 use formwork_core_model::{Catalog as _, Json, PluginHints, ProjectId};
 use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
@@ -66,10 +64,8 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
     {
         resource.stack = Some(declared.label.clone());
     }
-    let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
-    let written = write(&plugins, resources, target, &declared, minor, arguments.adopt);
-    plugins.stop().await;
-    let (Extracted { files, reports }, packages) = written?;
+    let (Extracted { files, reports }, packages) =
+        with_plugins(|plugins| write(plugins, resources, target, &declared, minor, arguments.adopt)).await?;
     // The writer reports each value that it left out of the code. Only secrets may be left out.
     let (secrets, losses): (Vec<Report>, Vec<Report>) =
         reports.into_iter().partition(|report| matches!(report.loss, Loss::Secret { .. }));

@@ -1,7 +1,8 @@
 //! `schema diff`: compares two API versions of a plugin's schema.
 
-use super::installed::{installed, named};
+use super::installed::named;
 use crate::args::SchemaDiff as Arguments;
+use crate::commands::local_plugins::with_plugins;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, text};
@@ -17,10 +18,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     let directory = if let Some(path) = &arguments.path {
         path.clone()
     } else {
-        let plugins = installed().await?;
-        let found = directory(&plugins, arguments.plugin.as_deref());
-        plugins.stop().await;
-        found?
+        with_plugins(|plugins| Ok(directory(plugins, arguments.plugin.as_deref())?)).await?
     };
     let from = arguments.from.clone();
     let to = arguments.to.clone();

@@ -1,7 +1,7 @@
 //! `plugin list` and `plugin info`: this machine's plugins, as a local server would load them.
 
 use crate::args::{Consumer, PluginInfo, PluginList};
-use crate::context::context;
+use crate::commands::local_plugins::with_plugins;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, table, text};
@@ -22,17 +22,12 @@ const MAX_DESCRIBED_TYPES: usize = 50;
 /// The last line of a page that lists types.
 const TYPES_HINT: &str = "For a type's blocks and an example, run `formwork types NAME`.";
 
-/// Loads this machine's plugins. The caller must stop them.
-pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
-    let data_dir = DataDir::locate(&Environment::from_process())?;
-    Ok(plugins::load(&context(), &data_dir).await?)
-}
-
 pub(super) async fn list(arguments: &PluginList) -> Result<Exit, CommandError> {
-    let plugins = installed().await?;
-    let outcome = warn_of_unused_entries(plugins.all()).and_then(|()| print_list(plugins.all(), arguments));
-    plugins.stop().await;
-    outcome
+    with_plugins(|plugins| {
+        warn_of_unused_entries(plugins.all())?;
+        print_list(plugins.all(), arguments)
+    })
+    .await
 }
 
 /// Warns of each entry of `plugins.json` that names no installed plugin, since it has no effect.
@@ -51,10 +46,7 @@ fn warn_of_unused_entries(installed: &[Plugin]) -> Result<(), CommandError> {
 }
 
 pub(super) async fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
-    let plugins = installed().await?;
-    let outcome = print_info(&plugins, arguments);
-    plugins.stop().await;
-    outcome
+    with_plugins(|plugins| print_info(plugins, arguments)).await
 }
 
 fn print_list(plugins: &[Plugin], arguments: &PluginList) -> Result<Exit, CommandError> {

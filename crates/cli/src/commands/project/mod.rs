@@ -12,6 +12,7 @@ mod state;
 #[cfg(feature = "terraform")]
 pub(crate) use providers::{refresh, remove_dependency, unpin};
 
+use super::local_plugins::with_plugins;
 use super::pkl;
 use crate::args::{Init, Project};
 use crate::context::context;
@@ -25,8 +26,6 @@ use formwork_client::project::definition::{self, is_project};
 use formwork_client::project::lock::{self, Lock, LockedPlugin};
 use formwork_client::project::modules::{self, State};
 use formwork_client::project::{added_versions, id as project_id, schemas};
-use formwork_client::session::plugins;
-use formwork_config::{DataDir, Environment};
 use formwork_forma::package;
 use formwork_plugin_host::Plugin;
 use included::IncludedPlugin;
@@ -45,7 +44,11 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     let directory = &arguments.directory;
     let names = &arguments.include;
     let included = with_plugins(|installed| {
-        if names.is_empty() { Ok(included::all(installed)) } else { included::named(installed, names) }
+        if names.is_empty() {
+            Ok(included::all(installed.all()))
+        } else {
+            included::named(installed.all(), names)
+        }
     })
     .await?;
     let files = [PROJECT_FILE, project_id::FILE, MAIN, LOCKFILE, lock::FILE].map(|name| directory.join(name));
@@ -74,18 +77,21 @@ pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
         let included = if include.is_empty() {
             Vec::new()
         } else {
-            with_plugins(|installed| included::named(installed, include)).await?
+            with_plugins(|installed| included::named(installed.all(), include)).await?
         };
         let UpdateMessages { summary, advice } = update(directory, &included, *upgrade, &[])?;
         return print(&(summary + &advice));
     }
     let included = with_plugins(|installed| {
         // The starter's example file needs the plugin `local`, so include that if it is available.
-        let local = included::all(installed)
+        let local = included::all(installed.all())
             .into_iter()
             .map(|plugin| plugin.name)
             .find(|name| name == starter::LOCAL);
-        included::named(installed, &local.into_iter().chain(include.iter().cloned()).collect::<Vec<_>>())
+        included::named(
+            installed.all(),
+            &local.into_iter().chain(include.iter().cloned()).collect::<Vec<_>>(),
+        )
     })
     .await?;
     print(&create(directory, &included)?)
@@ -116,7 +122,7 @@ pub(super) async fn provide(
     names: &[String],
     pinned: &[(String, LockedPlugin)],
 ) -> Result<(), CommandError> {
-    let included = with_plugins(|installed| included::named(installed, names)).await?;
+    let included = with_plugins(|installed| included::named(installed.all(), names)).await?;
     if is_project(directory) {
         return update(directory, &included, false, pinned).map(drop);
     }
@@ -134,7 +140,7 @@ pub(super) async fn provide(
 /// Another plugin of the project is not installed, or a file cannot be written.
 pub(crate) async fn pin(root: &Path, entries: &[(String, LockedPlugin)]) -> Result<String, CommandError> {
     let names: Vec<String> = entries.iter().map(|(name, _)| name.clone()).collect();
-    let included = with_plugins(|installed| included::named(installed, &names)).await?;
+    let included = with_plugins(|installed| included::named(installed.all(), &names)).await?;
     Ok(update(root, &included, false, entries)?.advice)
 }
 
@@ -161,16 +167,6 @@ pub(super) fn inherit_state(directory: &Path) -> Result<(), CommandError> {
         Some(text) => write_if_missing(&directory.join(project_id::FILE), &text),
         None => Ok(()),
     }
-}
-
-/// Loads this machine's plugins, calls `select` with them, and stops them again.
-async fn with_plugins<T>(
-    select: impl FnOnce(&[Plugin]) -> Result<T, CommandError>,
-) -> Result<T, CommandError> {
-    let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
-    let selected = select(plugins.all());
-    plugins.stop().await;
-    selected
 }
 
 /// Writes the files of a new project that do not exist yet, and returns the message for the user.
