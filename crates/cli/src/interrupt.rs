@@ -105,3 +105,12 @@ pub(crate) async fn received(signal: Option<&mut Signal>) {
         None => std::future::pending().await,
     }
 }
+
+/// Runs `work` until a signal asks it to stop. It is then dropped, which removes its temporary files.
+pub(crate) async fn until_stopped<E>(work: impl Future<Output = Result<(), E>>) -> Result<Exit, E> {
+    let mut stop = StopRequest::listen();
+    tokio::select! {
+        done = Box::pin(work) => done.map(|()| Exit::Done),
+        () = stop.wait() => Ok(Exit::Interrupted),
+    }
+}

@@ -10,7 +10,7 @@ use super::provider::{self, CurrentProject};
 use crate::args::{Module as Command, ModuleAdd, ModuleInstall, ModuleOptions, ModuleUpgrade};
 use crate::error::{CommandError, ModuleError};
 use crate::exit::Exit;
-use crate::interrupt::StopRequest;
+use crate::interrupt::until_stopped;
 use crate::ui::{json, text};
 use formwork_client::error::SchemaError;
 use formwork_client::project::definition;
@@ -37,11 +37,7 @@ pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
         }
     };
     // An interruption must not leave a checkout or a half-installed provider behind.
-    let mut stop = StopRequest::listen();
-    tokio::select! {
-        done = Box::pin(work) => done.map(|()| Exit::Done),
-        () = stop.wait() => Ok(Exit::Interrupted),
-    }
+    until_stopped(work).await
 }
 
 fn root_of(project: &CurrentProject) -> Result<&Path, ModuleError> {

@@ -6,7 +6,7 @@ use crate::args::{PluginInstall, PluginUninstall};
 use crate::built_in;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::interrupt::StopRequest;
+use crate::interrupt::until_stopped;
 use crate::ui::{json, say, text};
 use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_client::session::plugins;
@@ -44,15 +44,6 @@ fn writable_directory() -> Result<(DataDir, PathBuf), CommandError> {
         data_dir.prepare()?;
     }
     Ok((data_dir, directory))
-}
-
-/// Runs an installation until a signal asks it to stop. It is then dropped, which removes its copy.
-async fn until_stopped(work: impl Future<Output = Result<(), CommandError>>) -> Result<Exit, CommandError> {
-    let mut stop = StopRequest::listen();
-    tokio::select! {
-        done = Box::pin(work) => done.map(|()| Exit::Done),
-        () = stop.wait() => Ok(Exit::Interrupted),
-    }
 }
 
 /// Installs the plugin that the arguments name. In a project, one from a URL is also added to it and locked.
