@@ -127,7 +127,7 @@ impl Hosted {
         let mut package = None;
         if let Some(supply) = self.code.get().filter(|_| self.namespace == module_call::NAMESPACE) {
             let attached = sent_code::attach(&**supply, &context.project, named_in, config).await;
-            package = attached.map_err(|reason| self.unavailable(reason).into_error())?;
+            package = attached.map_err(|reason| self.unavailable(reason))?;
         }
         self.confine(context, config).await?;
         Ok(package)
@@ -136,7 +136,7 @@ impl Hosted {
     /// [Confines](sent_code::confine) a request that is marked so. The Terraform plugins refuse one that has only the mark.
     async fn confine(&self, context: &CallContext, config: &mut Secret<Json>) -> Result<(), PluginError> {
         let confined = sent_code::confine(self.code.get(), &context.project, config).await;
-        confined.map_err(|reason| self.unavailable(reason).into_error())
+        confined.map_err(|reason| self.unavailable(reason))
     }
 
     /// Reads a part of the plugin's announcement, if there is one.
@@ -177,11 +177,9 @@ impl Hosted {
         }
         // The time spent starting the process counts against the deadline.
         let began = tokio::time::Instant::now();
-        let running = match tokio::time::timeout(within, self.ready()).await {
-            Ok(Ok(running)) => running,
-            Ok(Err(reason)) => return Err(self.unavailable(reason)),
-            Err(_) => return Err(self.unavailable("its process did not start in time".to_owned())),
-        };
+        let ready = tokio::time::timeout(within, self.ready()).await;
+        let ready = ready.unwrap_or_else(|_| Err("its process did not start in time".to_owned()));
+        let running = ready.map_err(|reason| self.unavailable(reason))?;
         let left = within.saturating_sub(began.elapsed());
         let mut request = Request::new(message);
         request.set_timeout(left);
@@ -248,8 +246,8 @@ impl Hosted {
     }
 
     /// The error for a call that was never sent.
-    fn unavailable(&self, reason: String) -> CallError {
-        PluginError::Unavailable { namespace: self.plugin_name(), reason }.into()
+    fn unavailable(&self, reason: String) -> PluginError {
+        PluginError::Unavailable { namespace: self.plugin_name(), reason }
     }
 
     /// The error for a process that died during a call.
@@ -270,57 +268,6 @@ impl Hosted {
     /// The plugin's name, for errors. The namespace would be ambiguous, since several plugins may share one.
     fn plugin_name(&self) -> String {
         self.supervisor.name().to_owned()
-    }
-
-    /// Lists the contents of objects that a plan deletes; none if the process does not implement the call.
-    async fn ask_for_contents(
-        &self,
-        context: &CallContext,
-        request: ContentsRequest,
-    ) -> Result<Vec<Contents>, PluginError> {
-        let message = pb::ContentsRequest::from((context, request));
-        let send = async |mut client: Client, request| match client.list_contents(request).await {
-            Err(status) if status.code() == Code::Unimplemented => {
-                Ok(Response::new(pb::ContentsResponse::from(Ok(Vec::<Contents>::new()))))
-            }
-            answered => answered,
-        };
-        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
-        answer.into_outcome(&self.plugin_name(), millis)
-    }
-
-    /// Deletes the old object of a replacement. Falls back to an ordinary delete if the process does not implement the
-    /// call.
-    async fn send_delete_replaced(
-        &self,
-        context: &CallContext,
-        request: DeleteReplacedRequest,
-    ) -> Result<ProgressResult, PluginError> {
-        let delete = request.delete.clone();
-        let message = pb::DeleteReplacedRequest::from((context, request));
-        let send = async |mut client: Client, request| match client.delete_replaced(request).await {
-            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-            answered => answered.map(|response| response.map(Some)),
-        };
-        match self.call(context, message, send).await {
-            Ok((Some(answer), millis)) => answer.into_outcome(&self.plugin_name(), millis),
-            Ok((None, _)) => ResourcePlugin::delete(self, context, delete).await,
-            Err(error) => error.into_progress(Operation::Delete),
-        }
-    }
-
-    /// Asks the process for the objects' identities. Unlike the other optional calls, this one has no default: a plugin
-    /// that has groups must implement it.
-    async fn ask_for_identities(
-        &self,
-        context: &CallContext,
-        request: IdentifyRequest,
-    ) -> Result<Vec<ObjectIdentity>, PluginError> {
-        let message = pb::IdentifyRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.identify_objects(request).await);
-        let (answer, millis) = answered.await.map_err(CallError::into_error)?;
-        answer.into_outcome(&self.plugin_name(), millis)
     }
 }
 
@@ -355,14 +302,15 @@ impl CallError {
             }
         }
     }
+}
 
-    /// Converts the error for a call that changes nothing.
-    fn into_error(self) -> PluginError {
-        match self {
-            Self::Failed(error) => error,
-            Self::TooLarge { size } => PluginError::Failed {
+impl From<CallError> for PluginError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Failed(error) => error,
+            CallError::TooLarge { size } => Self::Failed {
                 code: ErrorCode::RequestRejected,
-                message: Self::too_large(size),
+                message: CallError::too_large(size),
                 meta: Json::Null,
             },
         }
@@ -450,7 +398,7 @@ impl ResourcePlugin for Hosted {
             }
             answered => answered,
         };
-        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -474,9 +422,8 @@ impl ResourcePlugin for Hosted {
     async fn read(&self, context: &CallContext, mut request: ReadRequest) -> Result<ReadResult, PluginError> {
         self.confine(context, &mut request.target_config).await?;
         let message = pb::ReadRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.read(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.read(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -520,7 +467,16 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: ContentsRequest,
     ) -> Result<Vec<Contents>, PluginError> {
-        self.ask_for_contents(context, request).await
+        let message = pb::ContentsRequest::from((context, request));
+        let send = async |mut client: Client, request| match client.list_contents(request).await {
+            // The call is optional.
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(Response::new(pb::ContentsResponse::from(Ok(Vec::<Contents>::new()))))
+            }
+            answered => answered,
+        };
+        let (answer, millis) = self.call(context, message, send).await?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     /// Asks for the identities of the objects in a group, such as a Terraform module.
@@ -529,16 +485,30 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: IdentifyRequest,
     ) -> Result<Vec<ObjectIdentity>, PluginError> {
-        self.ask_for_identities(context, request).await
+        // Unlike the other optional calls, this one has no default: a plugin that has groups must implement it.
+        let message = pb::IdentifyRequest::from((context, request));
+        let send = async |mut client: Client, request| client.identify_objects(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
-    /// Deletes the old object of a replacement.
+    /// Deletes the old object of a replacement, with an ordinary delete if the process does not implement the call.
     async fn delete_replaced(
         &self,
         context: &CallContext,
         request: DeleteReplacedRequest,
     ) -> Result<ProgressResult, PluginError> {
-        self.send_delete_replaced(context, request).await
+        let delete = request.delete.clone();
+        let message = pb::DeleteReplacedRequest::from((context, request));
+        let send = async |mut client: Client, request| match client.delete_replaced(request).await {
+            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+            answered => answered.map(|response| response.map(Some)),
+        };
+        match self.call(context, message, send).await {
+            Ok((Some(answer), millis)) => answer.into_outcome(&self.plugin_name(), millis),
+            Ok((None, _)) => self.delete(context, delete).await,
+            Err(error) => error.into_progress(Operation::Delete),
+        }
     }
 
     /// Polls an operation that is in progress.
@@ -550,9 +520,8 @@ impl ResourcePlugin for Hosted {
         let type_name = request.resource_type.clone();
         let is_named = request.native_id.is_some();
         let message = pb::StatusRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.status(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.status(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         let result = answer.into_outcome(&self.plugin_name(), millis)?;
         // A create that was polled without a native id may finish without one too.
         Ok(if is_named { result } else { self.identifiers.complete(&type_name, result) })
@@ -560,9 +529,8 @@ impl ResourcePlugin for Hosted {
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let message = pb::ListRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.list(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.list(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -573,10 +541,8 @@ impl ResourcePlugin for Hosted {
         objects: &[(TypeName, NativeId)],
     ) -> Result<Vec<DeleteBlocker>, PluginError> {
         let message = pb::DeleteBlockersRequest::from((context, objects));
-        let answered = self
-            .call(context, message, async |mut client, request| client.delete_blockers(request).await)
-            .await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.delete_blockers(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -677,8 +643,7 @@ impl ResourcePlugin for Hosted {
                 response.map(|answer| (answer, found))
             })
         };
-        let ((answer, found), millis) =
-            self.call(context, message, send).await.map_err(CallError::into_error)?;
+        let ((answer, found), millis) = self.call(context, message, send).await?;
         let mut opinion = answer.into_outcome(&self.plugin_name(), millis)?;
         opinion.findings = found.ok_or_else(|| self.nonsense("its findings cannot be decoded".to_owned()))?;
         Ok(opinion)
@@ -692,9 +657,8 @@ impl ResourcePlugin for Hosted {
         let named_in = NamedIn::import(&request.source);
         let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         let message = pb::ImportRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.import(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.import(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -707,9 +671,8 @@ impl ResourcePlugin for Hosted {
         self.confine(context, &mut request.target_config).await?;
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::DataRequest::from((context, request));
-        let answered =
-            self.call(context, message, async |mut client, request| client.read_data(request).await).await;
-        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let send = async |mut client: Client, request| client.read_data(request).await;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -725,11 +688,8 @@ impl ResourcePlugin for Hosted {
     /// Asks the plugin to stop an unfinished call. A failure is only logged.
     async fn cancel(&self, context: &CallContext, request: CancelRequest) {
         let message = pb::CancelRequest::from((context, request));
-        if self
-            .call(context, message, async |mut client, request| client.cancel(request).await)
-            .await
-            .is_err()
-        {
+        let send = async |mut client: Client, request| client.cancel(request).await;
+        if self.call(context, message, send).await.is_err() {
             tracing::warn!(plugin = self.supervisor.name(), "cannot stop an unfinished call");
         }
     }

@@ -1,7 +1,7 @@
 //! The calls that check a plan's resources: `Validate` and `ReviewChange`. A call for each resource would take longer
 //! than the rest of the plan, so they are batched or left out where the plugin allows it.
 
-use super::{CallError, Hosted};
+use super::Hosted;
 use crate::launch::Client;
 use formwork_model::module_call::NAMESPACE;
 use formwork_plugin::wire::{NO_REVIEWS, TIMEOUT_OF_EACH, pb};
@@ -51,7 +51,7 @@ impl Hosted {
                 self.omitted.reviews.fetch_or(response.metadata().contains_key(NO_REVIEWS), Relaxed);
             }),
         };
-        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        let (answer, millis) = self.call(context, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -64,10 +64,7 @@ impl Hosted {
     /// Validates one resource with a call of its own.
     pub(super) async fn validate_one(&self, message: pb::ValidateRequest) -> Validated {
         let send = async |mut client: Client, request| client.validate(request).await;
-        let (answer, millis) = self
-            .call_within(self.time_to_validate(), None, message, send)
-            .await
-            .map_err(CallError::into_error)?;
+        let (answer, millis) = self.call_within(self.time_to_validate(), None, message, send).await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
@@ -100,7 +97,7 @@ impl Hosted {
             }
         };
         let answered = self.call_within(time_of_each.saturating_add(TIME_TO_ANSWER), None, batch, send).await;
-        match answered.map_err(CallError::into_error) {
+        match answered.map_err(PluginError::from) {
             Ok((Some(answers), _)) if answers.len() == count => Some(
                 answers.into_iter().map(|answer| answer.into_outcome(&self.plugin_name(), millis)).collect(),
             ),

@@ -3,7 +3,7 @@
 //! Also prepares a process for any call, by telling it where to keep receipts: its records of calls, from which it
 //! recovers their outcomes after a crash.
 
-use super::{CallError, Hosted};
+use super::Hosted;
 use crate::launch::chain;
 use crate::process::Running;
 use formwork_plugin::wire::pb;
@@ -54,7 +54,7 @@ impl Hosted {
         match (answered.await, operation) {
             (Ok((answer, millis)), _) => answer.into_outcome(&self.plugin_name(), millis),
             (Err(error), Some(operation)) => error.into_progress(operation).map(WithPrivate::from),
-            (Err(error), None) => Err(error.into_error()),
+            (Err(error), None) => Err(error.into()),
         }
     }
 
@@ -70,7 +70,7 @@ impl Hosted {
         let message = pb::PrivateReadRequest { read, private };
         let answered =
             self.call(context, message, async |mut client, request| client.read_with_private(request).await);
-        let (answer, millis) = answered.await.map_err(CallError::into_error)?;
+        let (answer, millis) = answered.await?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 }
