@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Where plugins are, and how they are run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct HostOptions {
     /// The directories that hold plugins. If several have a plugin of the same name, the first wins.
     pub directories: Vec<PathBuf>,
@@ -77,24 +77,7 @@ impl fmt::Debug for ChosenVersions {
 impl HostOptions {
     /// Options with no plugins and the default limits.
     pub fn new(sockets: impl Into<PathBuf>) -> Self {
-        Self {
-            directories: Vec::new(),
-            built_in: BuiltInPlugins::default(),
-            cache: None,
-            sockets: sockets.into(),
-            environment: BTreeMap::new(),
-            offered: BTreeMap::new(),
-            offered_by_name: BTreeMap::new(),
-            working_directory: None,
-            plugins: BTreeMap::new(),
-            limits: HostLimits::default(),
-            output_observer: None,
-            packages: PackageSource::default(),
-            is_inert: false,
-            versions: ChosenVersions::default(),
-            locked: BTreeMap::new(),
-            locked_versions: BTreeMap::new(),
-        }
+        Self { sockets: sockets.into(), ..Self::default() }
     }
 
     /// The variable that tells a plugin the host's working directory, which is not its own.

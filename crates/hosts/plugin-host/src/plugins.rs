@@ -52,6 +52,7 @@ pub struct Plugins {
 }
 
 /// A plugin that is installed.
+#[derive(Default)]
 pub struct Plugin {
     /// Its name.
     pub name: String,
@@ -321,28 +322,8 @@ impl Plugin {
 
     /// A plugin of which only the name is known.
     fn unknown(name: String) -> Self {
-        Self {
-            // Without a manifest, the name is the best guess at the namespace.
-            namespace: name.to_ascii_uppercase(),
-            name,
-            version: String::new(),
-            directory: None,
-            built_in: false,
-            manifest: None,
-            types: Vec::new(),
-            configs: Vec::new(),
-            rate_limit: RateLimitConfig::default(),
-            variables: Vec::new(),
-            disabled: false,
-            faults: Vec::new(),
-            supervisor: None,
-            hosted: None,
-            types_for_sources: Vec::new(),
-            indexed: None,
-            generated: None,
-            host_settings: ManifestSettings::default(),
-            other_versions: Vec::new(),
-        }
+        // Without a manifest, the name is the best guess at the namespace.
+        Self { namespace: name.to_ascii_uppercase(), name, ..Self::default() }
     }
 }
 

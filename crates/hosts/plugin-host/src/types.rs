@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The rules of one type that a plugin serves.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct PluginTypeRules {
     schema: Arc<Schema>,
     capabilities: TypeCapabilities,
@@ -47,25 +47,17 @@ impl PluginTypeRules {
         label: Option<&str>,
         unavailable: Option<String>,
     ) -> Result<Self, Fault> {
-        let schema = Arc::new(schema(&descriptor)?);
+        let schema = schema(&descriptor)?;
         let parent = parent(&descriptor);
-        let discovery = descriptor.schema.discoverable.then(|| Discovery { parent: parent.clone() });
-        let identity = identity::identifying_paths(&descriptor, label);
-        let not_secret = not_secret(&descriptor);
-        let descriptor = Some(descriptor);
-        let abilities = TypeAbilities::default();
         Ok(Self {
-            schema,
             capabilities,
-            abilities,
-            provider_version: None,
-            descriptor,
-            discovery,
+            discovery: descriptor.schema.discoverable.then(|| Discovery { parent: parent.clone() }),
             parent,
-            identity,
-            not_secret,
+            identity: identity::identifying_paths(&descriptor, label),
+            not_secret: not_secret(&descriptor),
+            descriptor: Some(descriptor),
             unavailable,
-            hooks: None,
+            ..Self::from_schema(schema)
         })
     }
 
@@ -79,6 +71,11 @@ impl PluginTypeRules {
     /// A placeholder for a type that cannot be described, with the reason.
     pub(crate) fn unknown(type_name: TypeName, why: String) -> Self {
         let schema = Schema { type_name, doc: "".into(), properties: indexmap::IndexMap::new() };
+        Self { unavailable: Some(why), ..Self::from_schema(schema) }
+    }
+
+    /// Rules that know nothing but the schema.
+    fn from_schema(schema: Schema) -> Self {
         Self {
             schema: Arc::new(schema),
             capabilities: TypeCapabilities::of_plugin(),
@@ -90,40 +87,24 @@ impl PluginTypeRules {
             identity: Vec::new(),
             not_secret: Vec::new(),
             hooks: None,
-            unavailable: Some(why),
+            unavailable: None,
         }
     }
 
     /// A data source that only sources read. It has no descriptor, and its one property is a message for its plugin.
     pub(crate) fn for_sources(type_name: TypeName) -> Self {
         let properties = [("message".into(), PropertySchema::new(Kind::Any, ""))].into();
-        let schema = Arc::new(Schema { type_name: type_name.clone(), doc: "".into(), properties });
-        Self { schema, unavailable: None, ..Self::unknown(type_name, String::new()) }
+        Self::from_schema(Schema { type_name, doc: "".into(), properties })
     }
 
     /// A copy of the type that is marked unavailable.
     pub(crate) fn made_unavailable(&self, why: String) -> Self {
-        Self {
-            schema: Arc::clone(&self.schema),
-            capabilities: self.capabilities.clone(),
-            abilities: self.abilities,
-            provider_version: self.provider_version.clone(),
-            descriptor: self.descriptor.clone(),
-            discovery: self.discovery.clone(),
-            parent: self.parent.clone(),
-            identity: self.identity.clone(),
-            not_secret: self.not_secret.clone(),
-            hooks: self.hooks,
-            unavailable: Some(why),
-        }
+        Self { unavailable: Some(why), ..self.clone() }
     }
 
     /// The same type with the properties and the parent of another descriptor. It is discovered as before.
     pub(crate) fn described_by(&self, descriptor: ResourceDescriptor, hooks: TypeHooks) -> Self {
-        // `made_unavailable` only serves as a copy here: the availability is restored below.
-        let mut rules = self.made_unavailable(String::new());
-        rules.hooks = Some(hooks);
-        rules.unavailable.clone_from(&self.unavailable);
+        let mut rules = Self { hooks: Some(hooks), ..self.clone() };
         match schema(&descriptor) {
             Ok(schema) => rules.schema = Arc::new(schema),
             Err(fault) => rules.unavailable = Some(fault.to_string()),
