@@ -163,37 +163,31 @@ impl Fingerprint {
 /// They cannot be evaluated, or they declare something invalid.
 pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Result<Inspected, InstallError> {
     let manifest = Manifest::read(installed)?;
+    let mut inspected = Inspected {
+        manifest,
+        resources: Vec::new(),
+        configs: Vec::new(),
+        announcement: None,
+        description: formwork_plugin::wire::Description::default(),
+        silence: None,
+    };
     // Only a resource plugin has types to describe.
-    if manifest.kind != PluginKind::Resource {
-        let resources = Vec::new();
-        let configs = Vec::new();
-        return Ok(Inspected {
-            manifest,
-            resources,
-            configs,
-            announcement: None,
-            description: formwork_plugin::wire::Description::default(),
-            silence: None,
-        });
+    if inspected.manifest.kind != PluginKind::Resource {
+        return Ok(inspected);
     }
     let described =
         pkl::describe(&installed.schema(), packages).map_err(|reason| InstallError::Schema { reason })?;
-    let namespace = manifest.namespace.clone().unwrap_or_default();
+    let namespace = inspected.manifest.namespace.clone().unwrap_or_default();
     if let Some(foreign) =
         described.resources.iter().find(|resource| !is_in_namespace(&resource.type_name, &namespace))
     {
         return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });
     }
     // A type that several API versions describe gets one merged descriptor.
-    let resources = formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();
-    Ok(Inspected {
-        manifest,
-        resources,
-        configs: described.configs,
-        announcement: None,
-        description: formwork_plugin::wire::Description::default(),
-        silence: None,
-    })
+    inspected.resources =
+        formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();
+    inspected.configs = described.configs;
+    Ok(inspected)
 }
 
 /// The path of a plugin's cache entry.

@@ -320,6 +320,12 @@ impl Plugin {
         Self { faults: vec![fault.into()], ..Self::unknown(name) }
     }
 
+    /// A broken plugin that was found, and so still reports its version and directory.
+    fn broken_at(installed: &Installed, fault: impl Into<Fault>) -> Self {
+        let Installed { name, version, directory, .. } = installed.clone();
+        Self { version, directory: Some(directory), ..Self::broken(name, fault) }
+    }
+
     /// A plugin of which only the name is known.
     fn unknown(name: String) -> Self {
         // Without a manifest, the name is the best guess at the namespace.
@@ -379,34 +385,29 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
         return Some(indexed::load_versions(&installed, index, &plugin_options, &options));
     }
     let inspection = if is_refused {
-        Ok(Err(InstallError::NotLocked))
+        Err(InstallError::NotLocked.into())
     } else {
         let installed = installed.clone();
         let options = Arc::clone(&options);
-        tokio::task::spawn_blocking(move || inspect_cached(&installed, &options)).await
-    };
-    // A broken plugin still reports its version and directory.
-    let placed = |plugin: Plugin, installed: Installed| Plugin {
-        version: installed.version,
-        directory: Some(installed.directory),
-        ..plugin
+        match tokio::task::spawn_blocking(move || inspect_cached(&installed, &options)).await {
+            Ok(inspection) => inspection.map_err(Fault::from),
+            // The task panicked or was cancelled.
+            Err(error) => Err(Fault::Unseen { reason: error.to_string() }),
+        }
     };
     match inspection {
-        Ok(Ok((_, inspected))) if inspected.manifest.kind != PluginKind::Resource => None,
-        Ok(Ok((files, inspected))) => {
+        Ok((_, inspected)) if inspected.manifest.kind != PluginKind::Resource => None,
+        Ok((files, inspected)) => {
             Some(load_inspected(installed, Some(&files), inspected, &plugin_options, &options).await)
         }
-        Ok(Err(error)) => {
-            let plugin = Plugin::broken(name, error);
+        Err(fault) => {
+            let plugin = Plugin::broken_at(&installed, fault);
             let namespace = namespace(&installed).await.unwrap_or_else(|| plugin.namespace.clone());
-            let host_settings = ManifestSettings::of_unusable(&installed).await;
-            Some(placed(Plugin { namespace, host_settings, ..plugin }, installed))
-        }
-        // The task panicked or was cancelled.
-        Err(error) => {
-            let fault = Fault::Unseen { reason: error.to_string() };
-            let host_settings = ManifestSettings::of_unusable(&installed).await;
-            Some(placed(Plugin { host_settings, ..Plugin::broken(name, fault) }, installed))
+            Some(Plugin {
+                namespace,
+                host_settings: ManifestSettings::of_unusable(&installed).await,
+                ..plugin
+            })
         }
     }
 }

@@ -43,13 +43,8 @@ pub(super) fn load_versions(
     options: &HostOptions,
 ) -> Plugin {
     let load_one = |installed: &Installed, index: Result<PluginIndex, InstallError>| {
-        index.and_then(|index| load(installed, index, plugin_options, options)).unwrap_or_else(|error| {
-            Plugin {
-                version: installed.version.clone(),
-                directory: Some(installed.directory.clone()),
-                ..Plugin::broken(installed.name.clone(), error)
-            }
-        })
+        let loaded = index.and_then(|index| load(installed, index, plugin_options, options));
+        loaded.unwrap_or_else(|error| Plugin::broken_at(installed, error))
     };
     let mut plugin = load_one(installed, index);
     for other in installed::other_versions(&options.directories, installed) {
