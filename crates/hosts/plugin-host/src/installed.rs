@@ -161,20 +161,27 @@ pub(crate) fn other_versions(directories: &[PathBuf], plugin: &Installed) -> Vec
 /// The highest version of a plugin.
 fn newest(name: &str, place: &Path) -> Located {
     let failed = |error| (name.to_owned(), error);
-    let entries = entries(place)
+    let mut versions = versions_in(place)
         .map_err(|source| failed(InstallError::Read { path: place.to_owned(), source: Arc::new(source) }))?;
-    let versions = entries.into_iter().filter_map(|entry| {
-        let version = Version::parse(entry.strip_prefix('v')?)?;
-        place.join(&entry).is_dir().then_some((version, entry))
-    });
-    let highest = versions.max_by(|(a, _), (b, _)| a.precedence(b));
-    let (_, entry) = highest.ok_or_else(|| failed(InstallError::NoVersion { path: place.to_owned() }))?;
+    let version = versions.pop().ok_or_else(|| failed(InstallError::NoVersion { path: place.to_owned() }))?;
     Ok(Installed {
         name: name.to_owned(),
-        version: entry.trim_start_matches('v').to_owned(),
-        directory: place.join(entry),
+        directory: place.join(format!("v{version}")),
+        version,
         built_in: None,
     })
+}
+
+/// The versions that have a directory in a plugin's `place`, from the lowest to the highest.
+pub(crate) fn versions_in(place: &Path) -> io::Result<Vec<String>> {
+    let version = |entry: String| {
+        let text = entry.strip_prefix('v')?;
+        let parsed = Version::parse(text)?;
+        place.join(&entry).is_dir().then(|| (parsed, text.to_owned()))
+    };
+    let mut versions: Vec<_> = entries(place)?.into_iter().filter_map(version).collect();
+    versions.sort_by(|(left, _), (right, _)| left.precedence(right));
+    Ok(versions.into_iter().map(|(_, text)| text).collect())
 }
 
 /// The names of a directory's entries, sorted. Names that are not UTF-8 are skipped.

@@ -43,3 +43,13 @@ pub(crate) fn walk<E: From<WalkError>>(
     }
     Ok(())
 }
+
+/// The relative paths of all that [`walk`] visits.
+pub(crate) fn files(directory: &Path) -> Result<Vec<PathBuf>, WalkError> {
+    let mut files = Vec::new();
+    walk::<WalkError>(directory, &mut |within, _, _| {
+        files.push(within.to_owned());
+        Ok(())
+    })?;
+    Ok(files)
+}

@@ -8,6 +8,7 @@
 
 use crate::error::InstallError;
 use crate::inspect::read_file;
+use crate::install::sha256_of;
 use crate::manifest::Manifest;
 use formwork_files::{Flush, Mode};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -197,7 +198,7 @@ impl PluginIndex {
         if now == self.program.stamp {
             return Ok(());
         }
-        if sha256(&path).map_err(|error| damaged(&path, error))? != self.program.sha256 {
+        if sha256_of(&path).map_err(|error| damaged(&path, error))? != self.program.sha256 {
             return Err(damaged(&path, "its checksum has changed since it was installed"));
         }
         // Save the new stamp. If the directory is read-only, the next command hashes the program again.
@@ -260,18 +261,6 @@ fn complete_hint(hint: &mut Json) {
 fn stamp(path: &Path) -> io::Result<String> {
     let found = fs::metadata(path)?;
     Ok(format!("{}:{}.{}", found.len(), found.mtime(), found.mtime_nsec()))
-}
-
-fn sha256(path: &Path) -> io::Result<String> {
-    let mut file = File::open(path)?;
-    let mut digest = Sha256::new();
-    let mut buffer = vec![0; 1 << 18];
-    loop {
-        match file.read(&mut buffer)? {
-            0 => return Ok(hex(&digest.finalize())),
-            count => digest.update(&buffer[..count]),
-        }
-    }
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, InstallError> {

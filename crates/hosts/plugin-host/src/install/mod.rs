@@ -6,14 +6,14 @@ mod origin;
 mod pack;
 mod release;
 
+pub(crate) use origin::sha256_of;
 pub use origin::{PluginOrigin, PublishedArchive, PublishedArchives, schema_digest};
 pub use pack::{Packed, PackedArchive, pack};
 pub use release::{PLATFORMS, Release, this_platform};
 
-use crate::installed::{MANIFEST, SCHEMA, is_name};
+use crate::installed::{MANIFEST, SCHEMA, is_name, versions_in};
 use crate::staged::{Source, StageError};
 use crate::tree::{self, WalkError};
-use pkl_project::Version;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -111,11 +111,8 @@ impl PreparedPlugin {
             None => Source::find(path, program)?,
         };
         let is_whole_archive = format.is_some() && program.is_none();
-        let sha256 = if is_whole_archive {
-            Some(origin::sha256_of(path).map_err(cannot("read", path))?)
-        } else {
-            None
-        };
+        let sha256 =
+            if is_whole_archive { Some(sha256_of(path).map_err(cannot("read", path))?) } else { None };
         let prepared =
             Self { scratch, plugins, name: source.name.clone(), version: source.version.clone(), sha256 };
         assemble(&source, &prepared.files())?;
@@ -267,15 +264,7 @@ pub fn installed_versions(plugins: &Path, name: &str) -> Vec<String> {
     if !is_name(name) {
         return Vec::new();
     }
-    let entries = fs::read_dir(plugins.join(name)).into_iter().flatten().flatten();
-    let version = |entry: fs::DirEntry| {
-        let text = entry.file_name().to_str()?.strip_prefix('v')?.to_owned();
-        let parsed = Version::parse(&text)?;
-        entry.path().is_dir().then_some((parsed, text))
-    };
-    let mut versions: Vec<_> = entries.filter_map(version).collect();
-    versions.sort_by(|(left, _), (right, _)| left.precedence(right));
-    versions.into_iter().map(|(_, text)| text).collect()
+    versions_in(&plugins.join(name)).unwrap_or_default()
 }
 
 /// Removes one version of a plugin, or all, and returns the versions that were removed. Other files in the plugin's

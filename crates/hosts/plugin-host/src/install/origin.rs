@@ -130,13 +130,9 @@ pub fn schema_digest(directory: &Path) -> Option<String> {
     digest_files(directory, files, sha256_of).ok()
 }
 
+/// The files of a plugin's schema, relative to its directory.
 fn schema_files(directory: &Path) -> Result<Vec<PathBuf>, SetupError> {
-    let mut files = Vec::new();
-    tree::walk::<SetupError>(&directory.join(SCHEMA), &mut |within, _, _| {
-        files.push(Path::new(SCHEMA).join(within));
-        Ok(())
-    })?;
-    Ok(files)
+    Ok(tree::files(&directory.join(SCHEMA))?.iter().map(|within| Path::new(SCHEMA).join(within)).collect())
 }
 
 fn digest_files(directory: &Path, mut files: Vec<PathBuf>, describe: Describe) -> Result<String, SetupError> {
@@ -156,7 +152,7 @@ fn stamp_of(path: &Path) -> io::Result<String> {
 }
 
 /// The SHA-256 of a file, in hex.
-pub(super) fn sha256_of(path: &Path) -> io::Result<String> {
+pub(crate) fn sha256_of(path: &Path) -> io::Result<String> {
     let mut file = BufReader::with_capacity(1 << 18, File::open(path)?);
     let mut digest = Sha256::new();
     loop {

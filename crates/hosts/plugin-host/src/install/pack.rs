@@ -91,11 +91,7 @@ fn platform_of(program: &Path) -> Result<String, SetupError> {
 fn write_archive(source: &Source, path: &Path) -> Result<(), SetupError> {
     let scratch = tempfile::tempdir().map_err(cannot("write", path))?;
     assemble(source, scratch.path())?;
-    let mut files = Vec::new();
-    tree::walk::<SetupError>(scratch.path(), &mut |within, _, _| {
-        files.push(within.to_owned());
-        Ok(())
-    })?;
+    let mut files = tree::files(scratch.path())?;
     files.sort();
     let mut draft = Draft::beside(path, Mode::Masked(0o666)).map_err(cannot("write", path))?;
     compress(scratch.path(), &files, &source.name, &mut draft).map_err(cannot("write", path))?;

@@ -216,7 +216,7 @@ fn an_origin_holds_until_an_installed_file_changes() {
     let machine = Machine::new();
     let archive = machine.0.path().join("archive");
     fs::write(&archive, tar("", &files("1.2.0"))).unwrap();
-    let sha256 = origin::sha256_of(&archive).unwrap();
+    let sha256 = sha256_of(&archive).unwrap();
     let published = PublishedArchive { url: "https://example.com/a".to_owned(), sha256 };
     let locked = PublishedArchives::from([("linux_amd64".to_owned(), published)]);
     let install = |program: Option<&Path>| {
