@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tracing::Level;
 
 /// The length at which a logged line is truncated, in characters.
 const LONGEST_LINE: usize = 4096;
@@ -86,7 +87,7 @@ fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &
     let plugin = &*writer.plugin;
     let line = writer.log_redactor.clean(line, whole);
     // A debug log that was asked for must be complete, and stay out of the errors that callers get.
-    let is_wanted = tracing::enabled!(tracing::Level::DEBUG) && level(&line, stream) == Level::Debug;
+    let is_wanted = tracing::enabled!(Level::DEBUG) && level(&line, stream) == Level::DEBUG;
     // Before the rate limit, so that an error message has the last lines even after a flood of output.
     if stream == Stream::Error && !is_wanted {
         writer.last.add(&line);
@@ -99,21 +100,12 @@ fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &
     }
     let line = shown(&line, LONGEST_LINE);
     match level(&line, stream) {
-        Level::Error => tracing::error!(plugin, "{line}"),
-        Level::Warn => tracing::warn!(plugin, "{line}"),
-        Level::Info => tracing::info!(plugin, "{line}"),
-        Level::Debug => tracing::debug!(plugin, "{line}"),
-        Level::Trace => tracing::trace!(plugin, "{line}"),
+        Level::ERROR => tracing::error!(plugin, "{line}"),
+        Level::WARN => tracing::warn!(plugin, "{line}"),
+        Level::INFO => tracing::info!(plugin, "{line}"),
+        Level::DEBUG => tracing::debug!(plugin, "{line}"),
+        Level::TRACE => tracing::trace!(plugin, "{line}"),
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Level {
-    Error,
-    Warn,
-    Info,
-    Debug,
-    Trace,
 }
 
 /// The level that one of a line's first words names, as in `2026-01-01T00:00:00Z  INFO mycloud: …` and
@@ -122,15 +114,15 @@ fn level(line: &str, stream: Stream) -> Level {
     let named = |word: &str| {
         let word = word.trim_matches(|letter: char| !letter.is_ascii_alphabetic());
         Some(match word.to_ascii_lowercase().as_str() {
-            "error" | "fatal" | "panic" => Level::Error,
-            "warn" | "warning" => Level::Warn,
-            "info" => Level::Info,
-            "debug" => Level::Debug,
-            "trace" => Level::Trace,
+            "error" | "fatal" | "panic" => Level::ERROR,
+            "warn" | "warning" => Level::WARN,
+            "info" => Level::INFO,
+            "debug" => Level::DEBUG,
+            "trace" => Level::TRACE,
             _ => return None,
         })
     };
-    let usual = if stream == Stream::Error { Level::Warn } else { Level::Info };
+    let usual = if stream == Stream::Error { Level::WARN } else { Level::INFO };
     line.split_whitespace().take(3).find_map(named).unwrap_or(usual)
 }
 
@@ -210,16 +202,16 @@ mod tests {
     #[test]
     fn a_line_is_logged_at_the_level_that_it_names() {
         for (line, expected) in [
-            ("2026-01-01T00:00:00Z  INFO mycloud: started", Level::Info),
-            ("\"1700000000000000000\" [debug] text", Level::Debug),
-            ("ERROR cannot listen", Level::Error),
-            ("warning: deprecated", Level::Warn),
-            ("thread 'main' panicked at src/main.rs:1", Level::Warn),
-            ("it says in the end: error", Level::Warn),
+            ("2026-01-01T00:00:00Z  INFO mycloud: started", Level::INFO),
+            ("\"1700000000000000000\" [debug] text", Level::DEBUG),
+            ("ERROR cannot listen", Level::ERROR),
+            ("warning: deprecated", Level::WARN),
+            ("thread 'main' panicked at src/main.rs:1", Level::WARN),
+            ("it says in the end: error", Level::WARN),
         ] {
             assert_eq!(level(line, Stream::Error), expected, "{line}");
         }
-        assert_eq!(level("hello", Stream::Output), Level::Info);
+        assert_eq!(level("hello", Stream::Output), Level::INFO);
     }
 
     #[test]
