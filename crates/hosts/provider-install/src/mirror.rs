@@ -50,11 +50,6 @@ pub(crate) async fn download(web: &Web, at: &Endpoint) -> Result<Download, Insta
     let missing = || web::invalid(&base, format!("it has no archive for {}", platform()));
     let Archive { url, hashes } = archives.remove(&platform()).ok_or_else(missing)?;
     let url = web::join(&base, &url)?;
-    Ok(Download {
-        content: web.archive(&url).await?,
-        url,
-        published: hashes,
-        platform_checksums: Vec::new(),
-        signer: None,
-    })
+    let content = web.archive(&Endpoint::public(&url)).await?.body;
+    Ok(Download { content, url, published: hashes, platform_checksums: Vec::new(), signer: None })
 }

@@ -106,9 +106,11 @@ impl Release {
     /// The request fails, or the response names no source.
     pub fn location<'a>(&'a self, web: &'a Web) -> BoxFuture<'a, Result<Location, InstallError>> {
         Box::pin(async move {
-            let (body, header, url) = web.pointer(&self.download).await?;
-            let located: LocationResponse = serde_json::from_slice(&body).unwrap_or_default();
-            let location = located.location.filter(|location| !location.is_empty()).or(header);
+            let response = web.document(&self.download).await?;
+            let located: LocationResponse = serde_json::from_slice(&response.body).unwrap_or_default();
+            let location =
+                located.location.filter(|location| !location.is_empty()).or_else(|| response.pointer());
+            let url = response.url;
             let location = location.ok_or_else(|| web::invalid(&url, "it names no location".to_owned()))?;
             // With this member, the location is a plain reference to an archive.
             if let Some(wants_token) = located.use_registry_credentials
@@ -201,13 +203,13 @@ impl Download {
         url: Url,
         directory: &Path,
     ) -> Result<Option<Downloaded>, InstallError> {
-        let (content, header, response) = web.archive_or_pointer(&self.0.at(url)).await?;
-        if let Some(format) = Format::detect(&content) {
-            format.unpack(&content, directory).map_err(|error| self.unusable(&error.to_string()))?;
+        let response = web.archive(&self.0.at(url)).await?;
+        if let Some(format) = Format::detect(&response.body) {
+            format.unpack(&response.body, directory).map_err(|error| self.unusable(&error.to_string()))?;
             return Ok(Some(Downloaded::Files));
         }
-        let source = header.or_else(|| page::source(&content));
-        source.map(|source| resolved(&response, source).map(Downloaded::Pointer)).transpose()
+        let source = response.pointer().or_else(|| page::source(&response.body));
+        source.map(|source| resolved(&response.url, source).map(Downloaded::Pointer)).transpose()
     }
 
     /// The error for a download that cannot be unpacked.

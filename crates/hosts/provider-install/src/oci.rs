@@ -3,14 +3,13 @@
 use crate::credentials::Endpoint;
 use crate::hash::{self, OF_ARCHIVE};
 use crate::package::{Download, Location, ProviderRelease};
-use crate::web::{self, Web};
+use crate::web::{self, Response, Web, parsed};
 use crate::{Address, InstallError, platform};
 use formwork_http::header::{HeaderMap, HeaderName, LINK, WWW_AUTHENTICATE};
 use formwork_http::{StatusCode, Url, parse_url};
 use formwork_secret::Secret;
 use semver::Version;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use std::fmt;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -119,7 +118,7 @@ async fn listed(
     let api = logged_in(web, repository, &page).await?.at(base);
     let mut found = Vec::new();
     for _ in 0..MAX_PAGES {
-        let (body, headers) = web.response(&api.at(page.clone())).await?;
+        let Response { body, headers, .. } = web.document(&api.at(page.clone())).await?;
         let Tags { tags } = parsed(&body, &page)?;
         // A tag cannot have the `+` of build metadata.
         for version in tags.iter().flatten().filter_map(|tag| Version::parse(&tag.replace('_', "+")).ok()) {
@@ -138,7 +137,7 @@ async fn listed(
 
 /// A URL with the credentials that the registry asks for: none, the user's login, or a token from its token service.
 async fn logged_in(web: &Web, repository: &str, url: &Url) -> Result<Endpoint, InstallError> {
-    let (_, headers) = web.response(&Endpoint::public(url).probing()).await?;
+    let headers = web.document(&Endpoint::public(url).probing()).await?.headers;
     let (scheme, parameters) = header(&headers, &WWW_AUTHENTICATE).split_once(' ').unwrap_or_default();
     // Of the keys that cover the repository, the last is the longest.
     let covers =
@@ -171,7 +170,7 @@ async fn logged_in(web: &Web, repository: &str, url: &Url) -> Result<Endpoint, I
 pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Result<Download, InstallError> {
     let at = |path: String| web::join(&api.url, &path).map(|url| api.at(url));
     let tag = at(format!("manifests/{}", version.to_string().replace('+', "_")))?.accepting(INDEX);
-    let index: Manifest = parsed(&web.response(&tag).await?.0, &tag.url)?;
+    let index: Manifest = parsed(&web.document(&tag).await?.body, &tag.url)?;
     if index.artifact_type != PROVIDER {
         return Err(web::invalid(&tag.url, format!("it is not an index of the type `{PROVIDER}`")));
     }
@@ -182,7 +181,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     };
     let digest = only(&index.manifests, fits, &tag.url)?;
     let own = at(format!("manifests/sha256:{digest}"))?.accepting(MANIFEST);
-    let (body, _) = web.response(&own).await?;
+    let body = web.document(&own).await?.body;
     if hash::sha256(body.as_slice()).ok().as_deref() != Some(digest) {
         return Err(web::invalid(&own.url, "it does not have its digest".to_owned()));
     }
@@ -190,7 +189,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     let digest = only(&layers, |layer| layer.media_type == "archive/zip", &own.url)?;
     let blob = at(format!("blobs/sha256:{digest}"))?;
     Ok(Download {
-        content: web.blob(&blob).await?,
+        content: web.archive(&blob).await?.body,
         url: blob.url,
         published: vec![format!("{OF_ARCHIVE}{digest}")],
         platform_checksums: Vec::new(),
@@ -212,11 +211,6 @@ fn only<'d>(
     digest
         .filter(|hex| hex.len() == 64 && hex.bytes().all(|digit| digit.is_ascii_hexdigit()))
         .ok_or_else(|| web::invalid(url, format!("it does not have exactly one package for {}", platform())))
-}
-
-/// Parses the JSON body of the response from `url`.
-fn parsed<T: DeserializeOwned>(body: &[u8], url: &Url) -> Result<T, InstallError> {
-    serde_json::from_slice(body).map_err(|error| web::invalid(url, error.to_string()))
 }
 
 /// A header's value, or an empty string.

@@ -115,7 +115,7 @@ pub(crate) async fn download(
         return Err(InstallError::Unsigned { provider: found.to_string() });
     }
     let sums_url = web::join(&base, &release.shasums_url)?;
-    let sums = web.document(&sums_url).await?;
+    let sums = web.document(&Endpoint::public(&sums_url)).await?.body;
     // A wrong signature always fails. One that cannot be checked is treated like a missing key.
     let signer = if keys.is_empty() {
         None
@@ -124,7 +124,7 @@ pub(crate) async fn download(
         let signature = release.shasums_signature_url.filter(|url| !url.is_empty());
         let signature =
             signature.ok_or_else(|| failed("the registry has a key but no signature".to_owned()))?;
-        let signature = web.document(&web::join(&base, &signature)?).await?;
+        let signature = web.document(&Endpoint::public(&web::join(&base, &signature)?)).await?.body;
         let keys = keys.iter().map(|key| key.ascii_armor.as_str());
         match signature::verify(keys, &signature, &sums) {
             Ok(signer) => Some(signer),
@@ -161,13 +161,8 @@ pub(crate) async fn download(
         // Only the user can vouch for unsigned checksums that the lock does not have.
         platform_checksums.retain(|hash| trust.locked.iter().any(|(_, locked)| locked.contains(hash)));
     }
-    Ok(Download {
-        content: web.archive(&url).await?,
-        url,
-        published: vec![listed],
-        platform_checksums,
-        signer,
-    })
+    let content = web.archive(&Endpoint::public(&url)).await?.body;
+    Ok(Download { content, url, published: vec![listed], platform_checksums, signer })
 }
 
 /// The `zh:` checksum and the name in a line of `sha256sum`'s output, if it is that of an archive.

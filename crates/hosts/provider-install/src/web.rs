@@ -76,13 +76,24 @@ pub enum Notice<'a> {
 }
 
 /// The end of one attempt, after any redirects.
-struct Attempt {
-    url: Url,
+pub(crate) struct Response {
+    /// The base of its references.
+    pub(crate) url: Url,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Vec<u8>,
+}
+
+impl Response {
+    /// The server's `X-Terraform-Get`, which says where a module is.
+    pub(crate) fn pointer(&self) -> Option<String> {
+        text(&self.headers, &HeaderName::from_static("x-terraform-get"))
+    }
+
     /// The server's `Retry-After`, or zero.
-    wait: Duration,
-    /// The server's `X-Terraform-Get`.
-    pointer: Option<String>,
-    headers: HeaderMap,
+    fn wait(&self) -> Duration {
+        let seconds = text(&self.headers, &RETRY_AFTER).and_then(|value| value.parse().ok());
+        Duration::from_secs(seconds.unwrap_or(0))
+    }
 }
 
 impl Web {
@@ -92,12 +103,8 @@ impl Web {
         &self,
         at: &Endpoint,
     ) -> Result<Option<(T, Url)>, InstallError> {
-        match self.get(at, DOCUMENT).await {
-            Ok((body, Attempt { url, .. })) => {
-                let document =
-                    serde_json::from_slice(&body).map_err(|error| invalid(&url, error.to_string()))?;
-                Ok(Some((document, url)))
-            }
+        match self.document(at).await {
+            Ok(Response { url, body, .. }) => Ok(Some((parsed(&body, &url)?, url))),
             Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
             Err(error) => Err(error),
         }
@@ -111,43 +118,14 @@ impl Web {
         self.json(at).await?.ok_or_else(|| failed(&at.url, DownloadFailure::Status(StatusCode::NOT_FOUND)))
     }
 
-    /// A response that says where a module is: its body, its `X-Terraform-Get`, and its URL after redirects.
-    pub(crate) async fn pointer(
-        &self,
-        at: &Endpoint,
-    ) -> Result<(Vec<u8>, Option<String>, Url), InstallError> {
-        let (body, Attempt { pointer, url, .. }) = self.get(at, DOCUMENT).await?;
-        Ok((body, pointer, url))
+    /// A small response.
+    pub(crate) async fn document(&self, at: &Endpoint) -> Result<Response, InstallError> {
+        self.get(at, DOCUMENT).await
     }
 
-    /// Like [`Self::pointer`], with the limits of an archive, since the response may be the module itself.
-    pub(crate) async fn archive_or_pointer(
-        &self,
-        at: &Endpoint,
-    ) -> Result<(Vec<u8>, Option<String>, Url), InstallError> {
-        let (body, Attempt { pointer, url, .. }) = self.get(at, ARCHIVE).await?;
-        Ok((body, pointer, url))
-    }
-
-    /// The body and the headers of a small response.
-    pub(crate) async fn response(&self, at: &Endpoint) -> Result<(Vec<u8>, HeaderMap), InstallError> {
-        let (body, Attempt { headers, .. }) = self.get(at, DOCUMENT).await?;
-        Ok((body, headers))
-    }
-
-    /// An archive in an OCI registry, which needs the API's token.
-    pub(crate) async fn blob(&self, at: &Endpoint) -> Result<Vec<u8>, InstallError> {
-        Ok(self.get(at, ARCHIVE).await?.0)
-    }
-
-    /// A small file.
-    pub(crate) async fn document(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.get(&Endpoint::public(url), DOCUMENT).await?.0)
-    }
-
-    /// A provider's archive.
-    pub(crate) async fn archive(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.get(&Endpoint::public(url), ARCHIVE).await?.0)
+    /// A response that may be the archive of a provider or a module.
+    pub(crate) async fn archive(&self, at: &Endpoint) -> Result<Response, InstallError> {
+        self.get(at, ARCHIVE).await
     }
 
     /// Passes a notice to the listener, if there is one.
@@ -169,23 +147,22 @@ impl Web {
         }
     }
 
-    /// Downloads a body, retrying transient failures, and returns it with the attempt that got it. Each attempt starts
-    /// at the first URL, since the target of a redirect may expire.
-    async fn get(&self, at: &Endpoint, allowed: DownloadLimits) -> Result<(Vec<u8>, Attempt), InstallError> {
+    /// Downloads a body, retrying transient failures. Each attempt starts at the first URL, since the target of a
+    /// redirect may expire.
+    async fn get(&self, at: &Endpoint, allowed: DownloadLimits) -> Result<Response, InstallError> {
         let url = &at.url;
         if !is_secure(url) {
             return Err(InstallError::Insecure { url: shown(url) });
         }
         let mut retries = 0;
         loop {
-            let mut attempt =
-                Attempt { url: url.clone(), wait: Duration::ZERO, pointer: None, headers: HeaderMap::new() };
+            let mut attempt = Response { url: url.clone(), headers: HeaderMap::new(), body: Vec::new() };
             let limits = Limits { deadline: Instant::now() + allowed.time, max_body: allowed.max_body };
             let error = match self.follow(&mut attempt, at, limits).await {
-                Ok(body) => return Ok((body, attempt)),
+                Ok(body) => return Ok(Response { body, ..attempt }),
                 Err(failure) => DownloadError { url: shown(&attempt.url), failure },
             };
-            let Some(pause) = self.patience.pause(retries, &error.failure, attempt.wait) else {
+            let Some(pause) = self.patience.pause(retries, &error.failure, attempt.wait()) else {
                 return Err(error.into());
             };
             self.notify(Notice::Retry { error: &error, pause });
@@ -197,7 +174,7 @@ impl Web {
     /// Follows redirects, and chooses the credentials again for each.
     async fn follow(
         &self,
-        attempt: &mut Attempt,
+        attempt: &mut Response,
         at: &Endpoint,
         limits: Limits,
     ) -> Result<Vec<u8>, DownloadFailure> {
@@ -216,17 +193,14 @@ impl Web {
                 attempt.url = redirected(&attempt.url, &location)?;
                 continue;
             }
-            attempt.pointer = text(&head.headers, &HeaderName::from_static("x-terraform-get"));
             attempt.headers.clone_from(&head.headers);
             if at.is_probe && head.status == StatusCode::UNAUTHORIZED {
                 return Ok(Vec::new());
             }
             // Status 204 is a success only with an `X-Terraform-Get` header.
             if head.status != StatusCode::OK
-                && (head.status != StatusCode::NO_CONTENT || attempt.pointer.is_none())
+                && (head.status != StatusCode::NO_CONTENT || attempt.pointer().is_none())
             {
-                let seconds = text(&head.headers, &RETRY_AFTER).and_then(|value| value.parse().ok());
-                attempt.wait = Duration::from_secs(seconds.unwrap_or(0));
                 return Err(DownloadFailure::Status(head.status));
             }
             return match text(&head.headers, &CONTENT_ENCODING) {
@@ -269,6 +243,11 @@ fn is_secure(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     url.scheme() == "https" || url.scheme() == "http" && is_local
+}
+
+/// Parses the JSON `body` of the response from `url`.
+pub(crate) fn parsed<T: DeserializeOwned>(body: &[u8], url: &Url) -> Result<T, InstallError> {
+    serde_json::from_slice(body).map_err(|error| invalid(url, error.to_string()))
 }
 
 /// A reference resolved against the URL of its document.
