@@ -1,6 +1,6 @@
 //! The CLI configuration of Terraform and OpenTofu, such as `.terraformrc`: its mirrors and its tokens.
 
-use crate::terraform_lock::string;
+use crate::terraform_lock::{string, value};
 use crate::{Address, DEFAULT_HOST, HASHICORP_HOST, InstallError, OciMirror, Source};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -123,11 +123,6 @@ fn without_override(line: &str) -> &str {
         code.strip_prefix('"').and_then(|rest| rest.split_once('"')).map(|(_, rest)| rest.trim_start());
     let is_entry = after_key.is_some_and(|rest| rest.starts_with('='));
     if is_entry || code.starts_with("dev_overrides") && code.ends_with('}') { "" } else { line }
-}
-
-/// The expression of a block's argument.
-fn value<'a>(block: &'a Block, key: &str) -> Option<&'a Expression> {
-    block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
 }
 
 /// A string's text, with its interpolations as they are written.

@@ -6,6 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use formwork_http::Url;
 use formwork_http::header::HeaderValue;
 use formwork_secret::Secret;
+use percent_encoding::percent_decode_str;
 
 /// A URL, and the token for its scheme, host and port.
 #[derive(Clone, Debug)]
@@ -81,7 +82,7 @@ impl Endpoint {
             None if url.username().is_empty() && url.password().is_none() => return None,
             None => {
                 let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
-                format!("Basic {}", STANDARD.encode(unescaped(&login)))
+                format!("Basic {}", STANDARD.encode(percent_decode_str(&login).collect::<Vec<u8>>()))
             }
         };
         let mut value = HeaderValue::from_str(&text).ok()?;
@@ -93,17 +94,4 @@ impl Endpoint {
     fn token_for(&self, url: &Url) -> Option<&Secret<String>> {
         if url.origin() == self.url.origin() { self.token.as_ref() } else { None }
     }
-}
-
-/// The bytes that percent-encoded text stands for (RFC 3986 §2.1).
-fn unescaped(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let digits = part.get(..2).filter(|pair| pair.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|pair| u8::from_str_radix(pair, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(part.bytes().skip(if byte.is_some() { 2 } else { 0 }));
-    }
-    bytes
 }

@@ -82,17 +82,19 @@ fn check_flat(text: &str) -> Result<(), String> {
 fn pin(block: &Block) -> Result<TerraformPin, String> {
     let label = block.labels().first().map_or("", |label| label.as_str());
     let address: Address = label.parse().map_err(|error: InstallError| error.to_string())?;
-    let value = |key: &str| {
-        block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
-    };
-    let version = value("version").and_then(string).and_then(|text| Version::parse(text).ok());
+    let version = value(block, "version").and_then(string).and_then(|text| Version::parse(text).ok());
     let version = version.ok_or_else(|| format!("`{address}` has no valid `version`"))?;
-    let constraint = value("constraints").and_then(string).and_then(|text| text.parse().ok());
-    let hashes = match value("hashes") {
+    let constraint = value(block, "constraints").and_then(string).and_then(|text| text.parse().ok());
+    let hashes = match value(block, "hashes") {
         Some(Expression::Array(items)) => items.iter().filter_map(string).map(str::to_owned).collect(),
         _ => Vec::new(),
     };
     Ok(TerraformPin { address, version, constraint: constraint.unwrap_or_default(), hashes })
+}
+
+/// The value of a block's argument.
+pub(crate) fn value<'a>(block: &'a Block, key: &str) -> Option<&'a Expression> {
+    block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
 }
 
 /// The text of an expression, if it is a plain string.
