@@ -291,15 +291,7 @@ impl Fetcher {
         match (&mut source.origin, version) {
             (Origin::Local(path), None) => {
                 let (package, directory, files) = local::read(project, path, &source.subdirectory)?;
-                let fetched = Fetched {
-                    package,
-                    directory,
-                    version: None,
-                    pin: None,
-                    checksum: None,
-                    is_on_this_machine: true,
-                };
-                return Ok((fetched, Some(files)));
+                return Ok((Fetched::at_hand(package, directory, None), Some(files)));
             }
             (_, None) => {}
             (Origin::Registry { .. }, Some(version)) => constraint = version.parse()?,

@@ -5,6 +5,7 @@
 use crate::Bundle;
 use crate::archived::written_path;
 use crate::local::relative;
+use crate::root_files::name_of;
 use formwork_hcl::{Configuration, File, lexical, tracked_by_git};
 use formwork_plugin_terraform::module::manifest::LEFT_OUT_FILE;
 use std::collections::BTreeSet;
@@ -165,8 +166,4 @@ impl Output {
 fn is_script(path: &Path, file: &File) -> bool {
     file.content.starts_with(b"#!")
         || path.extension().is_some_and(|ending| SCRIPTS.iter().any(|known| ending == *known))
-}
-
-fn name_of(path: &Path) -> &str {
-    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }

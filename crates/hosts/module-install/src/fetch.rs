@@ -172,6 +172,12 @@ impl Fetcher {
 }
 
 impl Fetched {
+    /// A package that is on this machine already, and so has neither a pin nor a checksum.
+    pub(crate) fn at_hand(package: Package, directory: String, version: Option<&str>) -> Self {
+        let version = version.map(str::to_owned);
+        Self { package, directory, version, pin: None, checksum: None, is_on_this_machine: true }
+    }
+
     /// The module's directory, once the package is below `top`.
     pub(crate) fn directory_below(&self, top: &str) -> String {
         join(top, &self.directory).unwrap_or_else(|| top.to_owned())

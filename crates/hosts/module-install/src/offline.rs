@@ -20,14 +20,7 @@ const NEVER_WAITS: &str = "only a download waits";
 /// The reason why it is not a usable module with this checksum, as a clause.
 pub fn check_packed(document: &[u8], checksum: &str) -> Result<Vec<u8>, String> {
     let (manifest, files) = packed::unpack(document, checksum)?;
-    let own = Fetched {
-        package: files.below(MAIN),
-        directory: split(&manifest.directory).1.to_owned(),
-        version: None,
-        pin: None,
-        checksum: None,
-        is_on_this_machine: true,
-    };
+    let own = Fetched::at_hand(files.below(MAIN), split(&manifest.directory).1.to_owned(), None);
     let sent = Bundle { manifest: manifest.clone(), files, ..Bundle::default() };
     let root = manifest.is_root.then(crate::RootOptions::default);
     let fetcher = Fetcher { offline: Some(sent), root, ..Fetcher::default() };

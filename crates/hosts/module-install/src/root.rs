@@ -48,7 +48,8 @@ impl Fetcher {
         Box::pin(async move {
             let files = root_files::read(project, &options)?;
             let fetcher = Self { root: Some(options), ..self };
-            let bundle = fetcher.gather(at_hand(files.package, files.directory, None), source, None).await?;
+            let bundle =
+                fetcher.gather(Fetched::at_hand(files.package, files.directory, None), source, None).await?;
             Ok((bundle, files.left_out))
         })
     }
@@ -104,7 +105,11 @@ impl RootOptions {
             }
             let package = Package::read(&top, Links::Inside).map_err(ModuleError::invalid(&call.source))?;
             let within = directory.strip_prefix(&top).unwrap_or(&directory).to_string_lossy().into_owned();
-            return Ok(Some(at_hand(package, within, Some(version).filter(|version| !version.is_empty()))));
+            return Ok(Some(Fetched::at_hand(
+                package,
+                within,
+                Some(version).filter(|version| !version.is_empty()),
+            )));
         }
         Ok(None)
     }
@@ -130,12 +135,6 @@ fn is_same_source(recorded: &str, written: &str) -> bool {
         || normal(recorded).is_some_and(|source| normal(written) == Some(source))
 }
 
-/// A package that needed no download.
-fn at_hand(package: Package, directory: String, version: Option<&str>) -> Fetched {
-    let version = version.map(str::to_owned);
-    Fetched { package, directory, version, pin: None, checksum: None, is_on_this_machine: true }
-}
-
 /// An earlier download, unless it is damaged.
 fn read_download(place: &Path) -> Option<Fetched> {
     let record: Value = serde_json::from_slice(&fs::read(place.join(RECORD)).ok()?).ok()?;
@@ -143,7 +142,7 @@ fn read_download(place: &Path) -> Option<Fetched> {
     if record["checksum"] != package.checksum() {
         return None;
     }
-    Some(at_hand(package, record["directory"].as_str()?.to_owned(), record["version"].as_str()))
+    Some(Fetched::at_hand(package, record["directory"].as_str()?.to_owned(), record["version"].as_str()))
 }
 
 fn write_download(fetched: &Fetched, parent: &Path, place: &Path) -> io::Result<()> {
