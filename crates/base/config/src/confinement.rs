@@ -2,6 +2,7 @@
 
 use crate::host::{entries, paths};
 use crate::plugins::{is_private_variable, matching};
+use crate::settings::parse_switch;
 use crate::{ConfigError, Environment, name};
 use formwork_secret::Secret;
 use serde::Deserialize;
@@ -75,39 +76,27 @@ pub struct ConfinementSettings {
 
 impl ConfinementSettings {
     pub(crate) fn read(environment: &Environment) -> Result<Self, ConfigError> {
-        let invalid = |name, value: &str, expected| ConfigError::InvalidVariable {
-            name,
-            value: value.to_owned(),
-            expected,
-        };
-        let mode = match environment.text(name::CONFINEMENT)? {
-            None | Some("auto") => ConfinementMode::Auto,
-            Some("required") => ConfinementMode::Required,
-            Some("off") => ConfinementMode::Off,
-            Some(other) => return Err(invalid(name::CONFINEMENT, other, "`auto`, `required` or `off`")),
-        };
-        let accepts_code = match environment.text(name::SENT_CODE)? {
-            None | Some("off") => false,
-            Some("on") => true,
-            Some(other) => return Err(invalid(name::SENT_CODE, other, "`on` or `off`")),
-        };
+        let mode = environment.parsed(name::CONFINEMENT, |text| match text {
+            "auto" => Ok(ConfinementMode::Auto),
+            "required" => Ok(ConfinementMode::Required),
+            "off" => Ok(ConfinementMode::Off),
+            _ => Err("`auto`, `required` or `off`"),
+        })?;
+        let accepts_code = environment.parsed(name::SENT_CODE, parse_switch)?.unwrap_or(false);
         let mut accepted_risks = Vec::new();
         for entry in entries(environment, name::ACCEPTED_RISKS)? {
             let Some(risk) = Risk::ALL.into_iter().find(|risk| risk.name() == entry) else {
                 let expected = "`unreviewed-code`, `host-sockets`, `signals` or `older-plugins`";
-                return Err(invalid(name::ACCEPTED_RISKS, entry, expected));
+                let value = entry.to_owned();
+                return Err(ConfigError::InvalidVariable { name: name::ACCEPTED_RISKS, value, expected });
             };
             accepted_risks.push(risk);
         }
-        let landlock_limit = match environment.text(TEST_LANDLOCK)? {
-            None => None,
-            Some(text) => match text.parse::<u8>() {
-                Ok(version @ 1..) => Some(version),
-                _ => return Err(invalid(TEST_LANDLOCK, text, "a version of Landlock, such as `3`")),
-            },
-        };
+        let landlock_limit = environment.parsed(TEST_LANDLOCK, |text| {
+            text.parse::<u8>().ok().filter(|version| *version > 0).ok_or("a version of Landlock, such as `3`")
+        })?;
         Ok(Self {
-            mode,
+            mode: mode.unwrap_or(ConfinementMode::Auto),
             private_paths: paths(
                 environment,
                 name::PRIVATE_PATHS,

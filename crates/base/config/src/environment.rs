@@ -67,15 +67,23 @@ impl Environment {
     /// # Errors
     /// [`ConfigError::InvalidVariable`] for any value other than those, `0` and `false`.
     pub fn flag(&self, name: &'static str) -> Result<bool, ConfigError> {
-        match self.text(name)? {
-            Some("1" | "true") => Ok(true),
-            None | Some("0" | "false") => Ok(false),
-            Some(value) => {
-                let value = value.to_owned();
-                let expected = "`1`, `true`, `0` or `false`";
-                Err(ConfigError::InvalidVariable { name, value, expected })
-            }
-        }
+        let flag = self.parsed(name, |text| match text {
+            "1" | "true" => Ok(true),
+            "0" | "false" => Ok(false),
+            _ => Err("`1`, `true`, `0` or `false`"),
+        })?;
+        Ok(flag.unwrap_or(false))
+    }
+
+    /// Parses a variable, if it is set. The error of `parse` describes the valid values.
+    pub(crate) fn parsed<T>(
+        &self,
+        name: &'static str,
+        parse: impl FnOnce(&str) -> Result<T, &'static str>,
+    ) -> Result<Option<T>, ConfigError> {
+        let Some(text) = self.text(name)? else { return Ok(None) };
+        let invalid = |expected| ConfigError::InvalidVariable { name, value: text.to_owned(), expected };
+        parse(text).map(Some).map_err(invalid)
     }
 
     fn get(&self, name: &str) -> Option<&OsString> {

@@ -28,8 +28,8 @@ impl EvalLimits {
     /// # Errors
     /// A variable has an invalid value.
     pub fn or_from(self, environment: &Environment) -> Result<Self, ConfigError> {
-        let time = variable(environment, name::EVAL_TIMEOUT, Self::parse_time)?;
-        let memory = variable(environment, name::EVAL_MEMORY, Self::parse_memory)?;
+        let time = environment.parsed(name::EVAL_TIMEOUT, Self::parse_time)?;
+        let memory = environment.parsed(name::EVAL_MEMORY, Self::parse_memory)?;
         Ok(Self { time: self.time.or(time), memory: self.memory.or(memory) })
     }
 
@@ -59,20 +59,6 @@ impl EvalLimits {
         let bytes = count.parse().ok().and_then(|count| unit.checked_mul(count));
         bytes.filter(|bytes| (Self::MIN_MEMORY..=Self::MAX_MEMORY).contains(bytes)).ok_or(MEMORY_SYNTAX)
     }
-}
-
-/// Reads and parses an environment variable. The error of `parse` describes the valid values.
-fn variable<T>(
-    environment: &Environment,
-    name: &'static str,
-    parse: fn(&str) -> Result<T, &'static str>,
-) -> Result<Option<T>, ConfigError> {
-    let Some(text) = environment.text(name)? else { return Ok(None) };
-    parse(text).map(Some).map_err(|expected| ConfigError::InvalidVariable {
-        name,
-        value: text.to_owned(),
-        expected,
-    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! Parses the intervals of a server's background work: syncing managed objects and discovering unmanaged ones.
 
-use crate::{ConfigError, name};
 use formwork_core_model::parse_duration;
 use std::time::Duration;
 
@@ -23,23 +22,19 @@ impl SyncIntervals {
     /// Reads `5m, AWS::S3::*=1h, ACME::Lock=off`.
     ///
     /// # Errors
-    /// [`ConfigError::InvalidVariable`].
-    pub(crate) fn parse(text: &str) -> Result<Self, ConfigError> {
-        let wrong = || ConfigError::InvalidVariable {
-            name: name::SYNC_INTERVAL,
-            value: text.to_owned(),
-            expected: "an interval of at least a second such as `5m`, or `off`, optionally followed by \
-                 comma-separated intervals for types, such as `AWS::S3::*=1h`",
-        };
+    /// A description of the valid values.
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        let expected = "an interval of at least a second such as `5m`, or `off`, optionally followed by \
+                        comma-separated intervals for types, such as `AWS::S3::*=1h`";
         let mut intervals = Self::default();
         for (at, part) in text.split(',').map(str::trim).enumerate() {
             match part.split_once('=') {
                 Some((types, every)) if !types.trim().is_empty() => {
-                    let every = interval(every.trim()).ok_or_else(wrong)?;
+                    let every = interval(every.trim()).ok_or(expected)?;
                     intervals.by_type.push((types.trim().to_owned(), every));
                 }
-                None if at == 0 => intervals.others = interval(part).ok_or_else(wrong)?,
-                _ => return Err(wrong()),
+                None if at == 0 => intervals.others = interval(part).ok_or(expected)?,
+                _ => return Err(expected),
             }
         }
         Ok(intervals)
@@ -47,12 +42,8 @@ impl SyncIntervals {
 }
 
 /// Parses the interval of discovery; `None` means never.
-pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, ConfigError> {
-    interval(text.trim()).ok_or_else(|| ConfigError::InvalidVariable {
-        name: name::DISCOVERY_INTERVAL,
-        value: text.to_owned(),
-        expected: "an interval of at least a second such as `10m`, or `off`",
-    })
+pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, &'static str> {
+    interval(text.trim()).ok_or("an interval of at least a second such as `10m`, or `off`")
 }
 
 /// Parses `off` as `Some(None)`, or a duration from a second to a year. Returns `None` for any other text.

@@ -4,7 +4,6 @@
 //! the variables that are named for it, and a few that every program needs; of Formwork's own, only those of the providers' log.
 
 use crate::confinement::TargetGrant;
-use crate::settings::log_level;
 use crate::{ConfigError, DataDir, Environment, LogLevel, VARIABLES, discovery, json_file, name};
 use formwork_core_model::parse_duration;
 use formwork_model::Suggest;
@@ -133,7 +132,7 @@ impl PluginSettings {
 /// The variables that turn on the providers' own log; none if it is off.
 fn provider_log(environment: &Environment) -> Result<Vec<(String, Secret<String>)>, ConfigError> {
     let Some(file) = environment.text(name::PROVIDER_LOG)? else { return Ok(Vec::new()) };
-    let level = log_level(environment, name::PROVIDER_LOG_LEVEL)?.unwrap_or(LogLevel::Debug);
+    let level = environment.parsed(name::PROVIDER_LOG_LEVEL, LogLevel::parse)?.unwrap_or(LogLevel::Debug);
     if matches!(level, LogLevel::Off) {
         return Ok(Vec::new());
     }

@@ -82,6 +82,11 @@ pub enum LogLevel {
 impl LogLevel {
     const ALL: [Self; 6] = [Self::Off, Self::Error, Self::Warn, Self::Info, Self::Debug, Self::Trace];
 
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        let found = Self::ALL.into_iter().find(|level| level.as_str().eq_ignore_ascii_case(text));
+        found.ok_or("`off`, `error`, `warn`, `info`, `debug` or `trace`")
+    }
+
     /// The level as it is written.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -116,21 +121,19 @@ impl Settings {
             tls_cert: environment.path(name::TLS_CERT),
             tls_key: environment.path(name::TLS_KEY),
             public_url: environment.text(name::PUBLIC_URL)?.map(str::to_owned),
-            trusted_proxies: trusted_proxies(environment)?,
+            trusted_proxies: environment.parsed(name::TRUSTED_PROXIES, parse_proxies)?.unwrap_or_default(),
             first_admin: first_admin(environment)?,
             jwt_secret: jwt_secret(environment)?,
-            password_login: environment.text(name::PASSWORD_LOGIN)?.map_or(Ok(true), parse_password_login)?,
+            password_login: environment.parsed(name::PASSWORD_LOGIN, parse_switch)?.unwrap_or(true),
             resource_types: environment.path(name::RESOURCE_TYPES),
             allowed_on_host: AllowedOnHost::read(environment)?,
             confinement: ConfinementSettings::read(environment)?,
-            sync: environment
-                .text(name::SYNC_INTERVAL)?
-                .map_or(Ok(SyncIntervals::default()), SyncIntervals::parse)?,
+            sync: environment.parsed(name::SYNC_INTERVAL, SyncIntervals::parse)?.unwrap_or_default(),
             discovery: environment
-                .text(name::DISCOVERY_INTERVAL)?
-                .map_or(Ok(Some(DEFAULT_DISCOVERY_INTERVAL)), intervals::discovery)?,
-            tick: environment.text(TEST_TICK)?.map_or(Ok(TICK), parse_tick)?,
-            log: log_level(environment, name::LOG)?.unwrap_or_default(),
+                .parsed(name::DISCOVERY_INTERVAL, intervals::discovery)?
+                .unwrap_or(Some(DEFAULT_DISCOVERY_INTERVAL)),
+            tick: environment.parsed(TEST_TICK, parse_tick)?.unwrap_or(TICK),
+            log: environment.parsed(name::LOG, LogLevel::parse)?.unwrap_or_default(),
             color: !environment.is_set(name::NO_COLOR),
             data_dir,
         })
@@ -171,19 +174,14 @@ fn first_admin(environment: &Environment) -> Result<Option<(String, Secret<Strin
 }
 
 /// Reads the trusted proxies. A network of all addresses is refused, since any client could then forge its address.
-fn trusted_proxies(environment: &Environment) -> Result<Vec<IpNet>, ConfigError> {
-    let Some(text) = environment.text(name::TRUSTED_PROXIES)? else { return Ok(Vec::new()) };
+fn parse_proxies(text: &str) -> Result<Vec<IpNet>, &'static str> {
     let network = |part: &str| {
         let part = part.trim();
         let address = part.parse::<IpAddr>().map(|address| IpNet::from(address.to_canonical()));
         address.or_else(|_| part.parse()).ok().filter(|network: &IpNet| network.prefix_len() > 0)
     };
     let parsed: Option<Vec<IpNet>> = text.split(',').map(network).collect();
-    parsed.ok_or_else(|| ConfigError::InvalidVariable {
-        name: name::TRUSTED_PROXIES,
-        value: text.to_owned(),
-        expected: "comma-separated addresses or networks, such as `10.0.0.5, fd00::/8`",
-    })
+    parsed.ok_or("comma-separated addresses or networks, such as `10.0.0.5, fd00::/8`")
 }
 
 /// The fewest bytes of a key for HMAC-SHA-256 (RFC 7518 §3.2).
@@ -199,37 +197,16 @@ fn jwt_secret(environment: &Environment) -> Result<Option<Secret<String>>, Confi
     }
 }
 
-fn parse_password_login(text: &str) -> Result<bool, ConfigError> {
+pub(crate) fn parse_switch(text: &str) -> Result<bool, &'static str> {
     match text {
         "on" => Ok(true),
         "off" => Ok(false),
-        _ => Err(ConfigError::InvalidVariable {
-            name: name::PASSWORD_LOGIN,
-            value: text.to_owned(),
-            expected: "`on` or `off`",
-        }),
+        _ => Err("`on` or `off`"),
     }
 }
 
-fn parse_tick(text: &str) -> Result<Duration, ConfigError> {
-    text.parse().map(Duration::from_millis).map_err(|_| ConfigError::InvalidVariable {
-        name: TEST_TICK,
-        value: text.to_owned(),
-        expected: "a number of milliseconds",
-    })
-}
-
-pub(crate) fn log_level(
-    environment: &Environment,
-    variable: &'static str,
-) -> Result<Option<LogLevel>, ConfigError> {
-    let Some(text) = environment.text(variable)? else { return Ok(None) };
-    let found = LogLevel::ALL.into_iter().find(|level| level.as_str().eq_ignore_ascii_case(text));
-    found.map(Some).ok_or_else(|| ConfigError::InvalidVariable {
-        name: variable,
-        value: text.to_owned(),
-        expected: "`off`, `error`, `warn`, `info`, `debug` or `trace`",
-    })
+fn parse_tick(text: &str) -> Result<Duration, &'static str> {
+    text.parse().map(Duration::from_millis).map_err(|_| "a number of milliseconds")
 }
 
 #[cfg(test)]
