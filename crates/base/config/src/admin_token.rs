@@ -2,8 +2,7 @@
 
 use crate::{ConfigError, DataDir};
 use formwork_files::{Draft, Flush, Mode};
-use formwork_secret::{Secret, random_bytes};
-use std::fmt::Write as _;
+use formwork_secret::{Secret, hex, random_bytes};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -86,20 +85,11 @@ fn is_token(text: &str) -> bool {
 /// Writes a new token, unless another process is first.
 fn create(path: &Path) -> io::Result<()> {
     let mut draft = Draft::beside(path, Mode::Private)?;
-    let digits = hexadecimal(&random_bytes::<{ DIGITS / 2 }>());
+    let digits = Secret::new(hex(&random_bytes::<{ DIGITS / 2 }>()));
     draft.write_all(PREFIX.as_bytes())?;
     draft.write_all(digits.expose().as_bytes())?;
     draft.write_all(b"\n")?;
     draft.publish_if_absent(path, Flush::ContentsAndName)
-}
-
-fn hexadecimal(bytes: &[u8]) -> Secret<String> {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    Secret::new(text)
 }
 
 #[cfg(test)]

@@ -4,13 +4,6 @@ use crate::{ConfigError, Environment, Profiles, name};
 use formwork_secret::Secret;
 use std::path::PathBuf;
 
-/// The connection options of the command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ConnectionRequest<'a> {
-    /// `--profile`.
-    pub profile: Option<&'a str>,
-}
-
 /// The server that a command talks to.
 #[derive(Clone, Debug)]
 pub enum Connection {
@@ -45,7 +38,7 @@ impl Connection {
     /// [`ConfigError::ProfileNotFound`] when a profile was asked for by name and no file has it,
     /// [`ConfigError::ProfileWithoutUrl`], [`ConfigError::IdTokenWithoutUrl`], [`ConfigError::NotText`].
     pub fn resolve(
-        request: ConnectionRequest<'_>,
+        profile: Option<&str>,
         environment: &Environment,
         profiles: &Profiles,
     ) -> Result<Self, ConfigError> {
@@ -56,7 +49,7 @@ impl Connection {
         if let (Some(url), Some(_)) = (url, &token) {
             return Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert });
         }
-        let named = match request.profile {
+        let named = match profile {
             Some(name) => Some(name),
             None => either(environment, name::PROFILE, name::SOAT_PROFILE)?,
         };
@@ -111,7 +104,7 @@ mod tests {
         let shown = |token: Option<Secret<String>>| {
             token.map_or_else(|| "no token".to_owned(), |token| token.expose().clone())
         };
-        match Connection::resolve(ConnectionRequest { profile }, &environment, &profiles) {
+        match Connection::resolve(profile, &environment, &profiles) {
             Ok(Connection::Local { token }) => format!("local, {}", shown(token)),
             Ok(Connection::Remote { base_url, token, .. }) => format!("{base_url}, {}", shown(token)),
             Err(error) => error.to_string(),

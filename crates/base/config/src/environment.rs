@@ -47,6 +47,12 @@ impl Environment {
         self.get(name).map(PathBuf::from)
     }
 
+    /// The directory of the user's settings for Formwork.
+    pub(crate) fn config_directory(&self) -> Option<PathBuf> {
+        let base = self.path(name::XDG_CONFIG_HOME).filter(|path| path.is_absolute());
+        Some(base.or_else(|| Some(self.path(name::HOME)?.join(".config")))?.join("formwork"))
+    }
+
     /// The value of a variable, as a secret; `None` if it is unset or is not UTF-8.
     pub fn secret(&self, name: &str) -> Option<Secret<String>> {
         self.get(name).and_then(|value| value.to_str()).map(|value| Secret::new(value.to_owned()))

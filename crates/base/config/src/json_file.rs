@@ -23,6 +23,11 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Value, ConfigError> {
     Ok(document)
 }
 
+/// The error for a `place` in the file at `path` that is not as `expected`.
+pub(crate) fn invalid(path: &Path, place: String, expected: &'static str) -> ConfigError {
+    ConfigError::InvalidProfiles { path: path.to_owned(), place, expected }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -45,7 +45,7 @@ mod variables;
 
 pub use bucket::{BucketUrl, BucketUrlError, Cloud};
 pub use confinement::{ConfinementMode, ConfinementSettings, Risk, TargetGrant};
-pub use connection::{Connection, ConnectionRequest};
+pub use connection::Connection;
 pub use data_dir::DataDir;
 pub use database::Database;
 pub use directory_id::DirectoryId;

@@ -4,6 +4,7 @@
 //! the variables that are named for it, and a few that every program needs; of Formwork's own, only those of the providers' log.
 
 use crate::confinement::TargetGrant;
+use crate::json_file::invalid;
 use crate::{ConfigError, DataDir, Environment, LogLevel, VARIABLES, discovery, json_file, name};
 use formwork_core_model::parse_duration;
 use formwork_model::Suggest;
@@ -103,7 +104,6 @@ impl PluginSettings {
         let usual = INHERITED_VARIABLES
             .into_iter()
             .filter_map(|name| Some((name.to_owned(), environment.secret(name)?)));
-        let offered = environment.names().filter(|name| !is_private_variable(name));
         let job_token =
             environment.secret(name::ACTIONS_TOKEN).map(|token| (name::ACTIONS_TOKEN.to_owned(), token));
         let sockets = environment.path("TMPDIR").unwrap_or_else(|| PathBuf::from("/tmp"));
@@ -112,7 +112,7 @@ impl PluginSettings {
             cache: data_dir.plugin_cache(),
             sockets,
             environment: usual.chain(provider_log(environment)?).collect(),
-            offered: offered.filter_map(|name| Some((name.to_owned(), environment.secret(name)?))).collect(),
+            offered: matching("*", environment).into_iter().collect(),
             offered_by_name: job_token.into_iter().collect(),
             plugins: BTreeMap::new(),
         };
@@ -146,9 +146,7 @@ fn provider_log(environment: &Environment) -> Result<Vec<(String, Secret<String>
 
 /// The default path of `plugins.json`, in the user's configuration directory.
 pub(crate) fn default_file(environment: &Environment) -> Option<PathBuf> {
-    let config = environment.path(name::XDG_CONFIG_HOME).filter(|path| path.is_absolute());
-    let config = config.or_else(|| Some(environment.path(name::HOME)?.join(".config")))?;
-    Some(config.join("formwork/plugins.json"))
+    Some(environment.config_directory()?.join("plugins.json"))
 }
 
 /// Parses the text of `plugins.json` into the settings of each plugin, by name.
@@ -263,10 +261,6 @@ pub(crate) fn matching(pattern: &str, environment: &Environment) -> Vec<(String,
 pub fn is_private_variable(variable: &str) -> bool {
     let secret = VARIABLES.iter().any(|known| known.secret && known.name == variable);
     secret || variable.starts_with("FORMWORK_") || variable.is_empty() || variable.contains('=')
-}
-
-fn invalid(path: &Path, place: String, expected: &'static str) -> ConfigError {
-    ConfigError::InvalidProfiles { path: path.to_owned(), place, expected }
 }
 
 #[cfg(test)]

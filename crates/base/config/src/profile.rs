@@ -1,5 +1,6 @@
 //! Profiles: servers and tokens by name, in files that other tools of the same API share.
 
+use crate::json_file::invalid;
 use crate::{ConfigError, Environment, json_file, name};
 use formwork_model::Suggest;
 use formwork_secret::Secret;
@@ -53,13 +54,8 @@ pub struct Profiles {
 impl Profiles {
     /// The files that hold profiles, in order of precedence.
     pub fn files(environment: &Environment) -> Vec<PathBuf> {
-        let home = environment.path(name::HOME);
-        let config = environment
-            .path(name::XDG_CONFIG_HOME)
-            .filter(|path| path.is_absolute())
-            .or_else(|| Some(home.as_ref()?.join(".config")));
-        let ours = config.map(|config| config.join("formwork/config.json"));
-        let theirs = home.map(|home| home.join(".soat/config.json"));
+        let ours = environment.config_directory().map(|directory| directory.join("config.json"));
+        let theirs = environment.path(name::HOME).map(|home| home.join(".soat/config.json"));
         ours.into_iter().chain(theirs).collect()
     }
 
@@ -147,10 +143,6 @@ fn parse_profile(path: &Path, profile: &str, settings: Value) -> Result<Profile,
         }
     }
     Ok(parsed)
-}
-
-fn invalid(path: &Path, place: String, expected: &'static str) -> ConfigError {
-    ConfigError::InvalidProfiles { path: path.to_owned(), place, expected }
 }
 
 #[cfg(test)]

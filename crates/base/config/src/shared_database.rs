@@ -97,10 +97,8 @@ impl ConfirmedDatabases {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             Err(source) => return Err(ConfigError::Io { action: "read", path: path.to_owned(), source }),
         };
-        serde_json::from_value(json_file::parse(path, &text)?).map(Self).map_err(|_| {
-            let place = "the file".to_owned();
-            ConfigError::InvalidProfiles { path: path.to_owned(), place, expected: "a list of URLs" }
-        })
+        let urls = serde_json::from_value(json_file::parse(path, &text)?);
+        urls.map(Self).map_err(|_| json_file::invalid(path, "the file".to_owned(), "a list of URLs"))
     }
 
     /// Adds a database to the list in a file.

@@ -10,8 +10,7 @@ use crate::named_state::NamedState;
 use crate::project_file::Project;
 use formwork_api::ServerUrl;
 use formwork_config::{
-    ConfirmedDatabases, Connection, ConnectionRequest, DataDir, Database, Environment, Profiles, Settings,
-    SharedDatabase, name,
+    ConfirmedDatabases, Connection, DataDir, Database, Environment, Profiles, Settings, SharedDatabase, name,
 };
 use formwork_core_model::Secret;
 use std::path::PathBuf;
@@ -60,7 +59,7 @@ impl UserConfig {
 
     /// The destination that the environment and a profile give. `None` stands for the default profile.
     fn connect(&self, profile: Option<&str>) -> Result<Destination, SessionError> {
-        Ok(match Connection::resolve(ConnectionRequest { profile }, &self.environment, &self.profiles)? {
+        Ok(match Connection::resolve(profile, &self.environment, &self.profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
                 Destination::Server { url: base_url, token, ca_cert }
             }
