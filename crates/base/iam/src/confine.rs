@@ -4,7 +4,6 @@
 use crate::document::{ActionPattern, Statement};
 use crate::{Effect, PolicyDocument, SrnPattern};
 use formwork_model::ProjectId;
-use formwork_rules::Wildcards::StarAndQuestionMark;
 
 impl PolicyDocument {
     /// A document that allows every action on every resource.
@@ -26,13 +25,8 @@ impl PolicyDocument {
     pub fn within(&self, only: &ProjectId) -> Self {
         // Pin each resource pattern to the project, and drop those that cannot match it.
         let confined = |pattern: &SrnPattern| {
-            let (type_name, id) = match pattern {
-                SrnPattern::All => ("*".to_owned(), "*".to_owned()),
-                SrnPattern::Segments { project, type_name, id } => StarAndQuestionMark
-                    .matches(project, only.as_str())
-                    .then(|| (type_name.clone(), id.clone()))?,
-            };
-            Some(SrnPattern::Segments { project: only.to_string(), type_name, id })
+            let (type_name, id) = pattern.within(only)?;
+            Some(SrnPattern::new(only.as_str(), type_name, id))
         };
         let statements = self.statements.iter().map(|statement| Statement {
             resources: statement.resources.iter().filter_map(confined).collect(),

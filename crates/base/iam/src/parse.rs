@@ -81,66 +81,35 @@ struct PolicyParser {
     is_strict: bool,
 }
 
-/// A location in the document.
-#[derive(Clone)]
-struct Location {
-    path: Path,
-}
-
-impl Location {
-    fn root() -> Self {
-        Self { path: Path::root() }
-    }
-
-    fn key(&self, key: &str) -> Self {
-        Self { path: self.path.key(key) }
-    }
-
-    fn index(&self, index: usize) -> Self {
-        Self { path: self.path.index(index) }
-    }
-
-    /// The location as messages name it.
-    fn place(&self) -> String {
-        if self.path.is_root() { "document".to_owned() } else { self.path.to_string() }
-    }
-}
-
 impl PolicyParser {
     /// Records a violation at a location, without a hint.
-    fn report(&mut self, at: &Location, problem: impl Into<String>) {
+    fn report(&mut self, at: &Path, problem: impl Into<String>) {
         self.report_in(at, at, problem, None);
     }
 
     /// Records a violation at the path `exact`. Its message names the enclosing `part`.
-    fn report_in(
-        &mut self,
-        part: &Location,
-        exact: &Location,
-        problem: impl Into<String>,
-        hint: Option<String>,
-    ) {
+    fn report_in(&mut self, part: &Path, exact: &Path, problem: impl Into<String>, hint: Option<String>) {
         self.found.push(Violation {
             kind: ViolationKind::Invalid,
-            path: exact.path.clone(),
-            place: part.place(),
+            path: exact.clone(),
+            place: if part.is_root() { "document".to_owned() } else { part.to_string() },
             problem: problem.into(),
             hint,
         });
     }
 
     /// Reports each member whose name is not in `known`, with a spelling suggestion.
-    fn refuse_unknown<'a, L: Look<'a>>(&mut self, at: &Location, members: &[(&str, L)], known: &[&str]) {
+    fn refuse_unknown<'a, L: Look<'a>>(&mut self, at: &Path, members: &[(&str, L)], known: &[&str]) {
         for (name, _) in members.iter().filter(|(name, _)| !known.contains(name)) {
             let problem = format!("has unknown field \"{name}\"; known are {}", known.join(", "));
             let hint = self.suggest.hint(name, known.iter().copied());
-            self.report_in(at, &at.key(name), problem, hint);
+            self.report_in(at, &at.key(*name), problem, hint);
         }
     }
 
     /// Parses the top-level object into its statements. Like the methods below, it records errors and carries on.
     fn document<'a>(&mut self, document: impl Look<'a>) -> Vec<Statement> {
-        let at = Location::root();
+        let at = Path::root();
         if document.is_unknown() {
             return Vec::new();
         }
@@ -163,7 +132,7 @@ impl PolicyParser {
     }
 
     /// Parses one statement. Returns `None` if it is not an object, or has no valid effect.
-    fn statement<'a>(&mut self, at: &Location, statement: impl Look<'a>) -> Option<Statement> {
+    fn statement<'a>(&mut self, at: &Path, statement: impl Look<'a>) -> Option<Statement> {
         if statement.is_unknown() {
             return None;
         }
@@ -183,7 +152,7 @@ impl PolicyParser {
     }
 
     /// Parses `effect`, which must be `Allow` or `Deny`.
-    fn effect<'a>(&mut self, at: &Location, effect: Option<impl Look<'a>>) -> Option<Effect> {
+    fn effect<'a>(&mut self, at: &Path, effect: Option<impl Look<'a>>) -> Option<Effect> {
         match effect.and_then(Look::text) {
             Some("Allow") => return Some(Effect::Allow),
             Some("Deny") => return Some(Effect::Deny),
@@ -197,7 +166,7 @@ impl PolicyParser {
     }
 
     /// Parses `action`, which must be a non-empty list.
-    fn actions<'a>(&mut self, at: &Location, actions: Option<impl Look<'a>>) -> Vec<ActionPattern> {
+    fn actions<'a>(&mut self, at: &Path, actions: Option<impl Look<'a>>) -> Vec<ActionPattern> {
         if actions.is_some_and(Look::is_unknown) {
             return Vec::new();
         }
@@ -210,7 +179,7 @@ impl PolicyParser {
     }
 
     /// Parses one action pattern of the list at `part`, and reports it if the catalogue has no such action.
-    fn action<'a>(&mut self, part: &Location, at: &Location, action: impl Look<'a>) -> Option<ActionPattern> {
+    fn action<'a>(&mut self, part: &Path, at: &Path, action: impl Look<'a>) -> Option<ActionPattern> {
         if action.is_unknown() {
             return None;
         }
@@ -237,7 +206,7 @@ impl PolicyParser {
     }
 
     /// Parses `resource`. A statement without it applies to all resources.
-    fn resources<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) -> Vec<SrnPattern> {
+    fn resources<'a>(&mut self, at: &Path, resources: Option<impl Look<'a>>) -> Vec<SrnPattern> {
         let Some(resources) = resources else { return vec![SrnPattern::All] };
         if resources.is_unknown() {
             return Vec::new();
@@ -261,7 +230,7 @@ impl PolicyParser {
 
     /// Reports a resource type in a `Deny` that misspells one of [`GUARDED_TYPES`]. Any type name is valid, so only
     /// plurals, other cases and `_` for `-` count as misspellings.
-    fn refuse_misspelt_types<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) {
+    fn refuse_misspelt_types<'a>(&mut self, at: &Path, resources: Option<impl Look<'a>>) {
         for (index, resource) in resources.and_then(Look::items).into_iter().flatten().enumerate() {
             let Some(written) = resource.text().and_then(|srn| srn.split(':').nth(2)) else { continue };
             let plain = written.to_ascii_lowercase().replace('_', "-").replace("policies", "policy");
@@ -274,7 +243,7 @@ impl PolicyParser {
     }
 
     /// Parses `condition`, an object of the form `{operator: {key: value}}`.
-    fn conditions<'a>(&mut self, at: &Location, conditions: Option<impl Look<'a>>) -> Vec<Condition> {
+    fn conditions<'a>(&mut self, at: &Path, conditions: Option<impl Look<'a>>) -> Vec<Condition> {
         let Some(conditions) = conditions.filter(|conditions| !conditions.is_unknown()) else {
             return Vec::new();
         };
@@ -298,7 +267,7 @@ impl PolicyParser {
     }
 
     /// Parses the keys and values under one operator.
-    fn keys<'a>(&mut self, at: &Location, operator: Operator, keys: impl Look<'a>) -> Vec<Condition> {
+    fn keys<'a>(&mut self, at: &Path, operator: Operator, keys: impl Look<'a>) -> Vec<Condition> {
         if keys.is_unknown() {
             return Vec::new();
         }
@@ -312,7 +281,7 @@ impl PolicyParser {
     /// Parses one key and its value into a condition.
     fn test<'a>(
         &mut self,
-        at: &Location,
+        at: &Path,
         operator: Operator,
         key: &str,
         value: impl Look<'a>,

@@ -1,9 +1,8 @@
 //! Decides whether a subject (a caller's policies) may do anything at all in a project.
 
 use crate::fit::Fit;
-use crate::{Context, Effect, Layer, Srn, SrnPattern, Subject};
+use crate::{Context, Effect, Layer, Srn, Subject};
 use formwork_model::ProjectId;
-use formwork_rules::Wildcards::StarAndQuestionMark;
 
 /// The types of the resources that are in no project.
 const GLOBAL_TYPES: [&str; 6] = ["user", "policy", "login", "token", "identity_provider", "sign_on_rule"];
@@ -28,7 +27,7 @@ impl Subject {
         }
         for statement in self.layers.iter().flat_map(Layer::allowing) {
             for (type_pattern, id_pattern) in
-                statement.resources.iter().filter_map(|name| within(name, project))
+                statement.resources.iter().filter_map(|name| name.within(project))
             {
                 let is_allowed = |action: &ProjectAction| {
                     let mut types = candidate_types(action, type_pattern).into_iter();
@@ -56,16 +55,6 @@ impl Subject {
         };
         self.is_allowed_somewhere(action, &Srn::unknown(project, type_name), &context)
             && !self.layers.iter().any(is_denied)
-    }
-}
-
-/// A pattern's parts for the type and the id, if it matches the project.
-fn within<'a>(pattern: &'a SrnPattern, wanted: &ProjectId) -> Option<(&'a str, &'a str)> {
-    match pattern {
-        SrnPattern::All => Some(("*", "*")),
-        SrnPattern::Segments { project, type_name, id } => {
-            StarAndQuestionMark.matches(project, wanted.as_str()).then_some((type_name.as_str(), id.as_str()))
-        }
     }
 }
 

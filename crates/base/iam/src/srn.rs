@@ -92,11 +92,13 @@ impl SrnPattern {
         let type_name = segments.next()?;
         let id = segments.next()?;
         let filled = [project, type_name, id].iter().all(|segment| !segment.is_empty());
-        (prefix == PREFIX && filled && !id.contains(':')).then(|| Self::Segments {
-            project: project.to_owned(),
-            type_name: type_name.to_owned(),
-            id: id.to_owned(),
-        })
+        (prefix == PREFIX && filled && !id.contains(':')).then(|| Self::new(project, type_name, id))
+    }
+
+    /// Its patterns of the type and of the id, unless it matches nothing in the `wanted` project.
+    pub(crate) fn within(&self, wanted: &ProjectId) -> Option<(&str, &str)> {
+        let Self::Segments { project, type_name, id } = self else { return Some((ANY, ANY)) };
+        StarAndQuestionMark.matches(project, wanted.as_str()).then_some((type_name.as_str(), id.as_str()))
     }
 
     /// Whether the pattern certainly matches this resource.
